@@ -4,7 +4,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The operation that adds to a number: <c>{"op":"add","key":"a","by":1}</c>.</summary>
+/// <summary>
+/// The operation that adds to a number: <c>{"op":"add","key":"a","by":1}</c>. In the table <c>kv</c> the number is the
+/// row's whole value. In other tables it is one column of the row.
+/// </summary>
+/// <remarks>
+/// A column can be dropped, and added again with another type. Old rows then still store values of the former type,
+/// which reads hide. An add should treat such a hidden value as missing too.
+/// </remarks>
 internal sealed class AddInput(OperationHead head, Operation.Add parsed) : OperationInput(head)
 {
     public override Operation Parsed => parsed;
@@ -43,9 +50,8 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             return null;
         }
 
-        // A row may hold a value from a dropped column of the same name, which reads hide. Only a newer entry format
-        // makes an add ignore it too. Use that format only if the cluster has it already, because an add must not raise
-        // the state version.
+        // Ignoring hidden values needs a newer entry format. Use it only if the cluster is at that state version
+        // already, because an add must not raise the version, which would rule out a downgrade.
         var supportsHiddenValues = Writable.At(moment.StateVersion).HiddenSummands;
         bound = parsed with
         {
@@ -55,7 +61,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             Missing = table.Definition.EarlierOf(column),
             Hides = supportsHiddenValues ? HiddenIn(table.Definition, column) : HiddenValues.None,
         };
-        return CheckSummand(table.Definition, column);
+        return CheckColumnIsNumeric(table.Definition, column);
     }
 
     public override void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows)
@@ -82,19 +88,19 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
     }
 
     /// <summary>
-    /// Which stored values the add must ignore, because reads hide them. Only a column that was added later can have
-    /// such values. Such a column is either nullable, so that only values of other types are hidden, or it has a value
-    /// for earlier rows, which replaces a stored null too.
+    /// Which stored values of a number column are hidden. Only a column that was added to an existing table can have
+    /// any, and such a column is nullable or has a value for older rows.
     /// </summary>
     private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
         (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
         {
             { Type.Json: JsonValueKind.Number, Nullable: true } => HiddenValues.OtherTypes,
+            // Reads show the value for older rows in place of a stored null too.
             { Type.Json: JsonValueKind.Number, ValueInOlderRows: not null } => HiddenValues.OtherTypesAndNull,
             _ => HiddenValues.None,
         };
 
-    private static ValidationError? CheckSummand(TableDefinition definition, string column)
+    private static ValidationError? CheckColumnIsNumeric(TableDefinition definition, string column)
     {
         var at = definition.IndexOf(column);
         if (at < 0)

@@ -5,10 +5,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A parsed condition of a transaction: <c>{"table":"kv","key":"a","revision":5,"op":"eq"}</c>. It tests one of
-/// revision, version, created, exists, value (or value64), or a column's value. A value of <c>kv</c> is compared
-/// bytewise with a JSON string, and numerically with a JSON number.
+/// A parsed condition of a transaction: <c>{"table":"kv","key":"a","revision":5,"op":"eq"}</c>. Its subject, the thing
+/// that it tests, is one of revision, version, created, exists, value (or value64), or a column's value.
 /// </summary>
+/// <remarks>
+/// It is built in two stages. <c>Read</c> checks what the JSON alone shows. The checks that need the table's definition
+/// are left to the function <c>Bind</c>, which the methods <c>On*</c> create.
+/// The table <c>kv</c> has bytes as values, which are compared bytewise with a JSON string, and numerically with a JSON
+/// number. All other tables have JSON objects as rows (<c>HasObjects</c>).
+/// </remarks>
 /// <param name="Path">Its path in the request body, for errors.</param>
 /// <param name="Key">The key of the row that it tests.</param>
 /// <param name="Bind">Builds the conditions to propose, once the table is known.</param>
@@ -28,7 +33,9 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     /// <summary>Whether it compares a value of <c>kv</c> as a number.</summary>
     public bool ComparesAmount { get; private init; }
 
-    /// <summary>Whether it compares a revision or a version, which differ between sites.</summary>
+    /// <summary>
+    /// Whether it compares a revision or a version. Each cluster that shares a table counts those by itself.
+    /// </summary>
     public bool ComparesHistory { get; private init; }
 
     public static ValidationError? Read(JsonElement json, string path, out ConditionInput condition)
@@ -38,7 +45,6 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var key = reader.RequiredKey(table);
         var comparison = ReadComparison(reader);
         var subject = Subject(reader);
-        // Only the values of kv are not JSON objects. A JSON number compares such a value numerically.
         var comparesAmount =
             subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
         Binding<IReadOnlyList<Condition>>? bind = null;
@@ -48,7 +54,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
         else if (subject is not null)
         {
-            bind = Read(reader, subject, table, key, comparison);
+            bind = OnSubject(reader, subject, table, key, comparison);
         }
 
         // The reader collects errors, and End adds one for an unknown member. After an error, bind may be null, and the
@@ -113,7 +119,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         return comparison;
     }
 
-    private static Binding<IReadOnlyList<Condition>> Read(
+    private static Binding<IReadOnlyList<Condition>> OnSubject(
         ObjectReader reader,
         string subject,
         string table,
@@ -177,14 +183,14 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var value = reader.Optional("value");
         return (Table table, DefaultsContext _, out IReadOnlyList<Condition> bound) =>
         {
-            bound = [Of(table, key, column, comparison, value!.Value)];
+            bound = [CompareColumn(table, key, column, comparison, value!.Value)];
             // A free table has no declared columns, so any name is valid there.
-            return !table.Definition.IsFree && table.Definition.IndexOf(column) < 0
-                ? table.Definition.UnknownColumn(column) with
-                {
-                    Path = "column",
-                }
-                : CheckType(table.Definition, column, value.Value)?.In("value");
+            if (!table.Definition.IsFree && table.Definition.IndexOf(column) < 0)
+            {
+                return table.Definition.UnknownColumn(column) with { Path = "column" };
+            }
+
+            return CheckType(table.Definition, column, value.Value)?.In("value");
         };
     }
 
@@ -243,7 +249,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         foreach (var column in table.Definition.Columns)
         {
             conditions.Add(
-                Of(
+                CompareColumn(
                     table,
                     key,
                     column.Name,
@@ -260,7 +266,13 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     /// A condition on one column. An undefined value, for a member that the object lacks, means null. A row that is
     /// older than the column is compared by the value that readers see in it (<c>EarlierOf</c>).
     /// </summary>
-    private static Condition Of(Table table, byte[] key, string column, Comparison comparison, JsonElement value) =>
+    private static Condition CompareColumn(
+        Table table,
+        byte[] key,
+        string column,
+        Comparison comparison,
+        JsonElement value
+    ) =>
         Condition.OnColumn(
             table.Name,
             key,

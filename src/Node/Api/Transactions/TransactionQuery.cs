@@ -6,14 +6,15 @@ namespace RaftCluster.Node.Api;
 /// <summary>Runs a transaction that only reads on one view of the local rows, without going through the log.</summary>
 internal static class TransactionQuery
 {
-    // With an idempotency key, a read within these limits goes through the log, so that its response is stored.
+    // The limits for a read whose response is stored under its idempotency key.
     private const int MaxStoredRows = 256;
     private const int MaxStoredBytes = 64 << 10;
     private const int MaxBytesCompared = 8 << 20;
 
     /// <summary>
-    /// Whether a transaction should run here rather than through the log. Under an idempotency key, a small response is
-    /// stored by the log and returned again to a retry. A large one is read again, which does no harm.
+    /// Whether a transaction should run here rather than through the log. That holds if it only reads, with one
+    /// exception: a small read with an idempotency key goes through the log, which stores its response, so that a retry
+    /// gets the same one. A large read is simply repeated by a retry, which does no harm.
     /// </summary>
     public static bool AppliesTo(RequestContext request, TransactionInput input)
     {
@@ -22,7 +23,7 @@ internal static class TransactionQuery
             return false;
         }
 
-        // A caller with a limit on its writes stores no response, or its reads would count against that limit.
+        // Storing a response counts as a write. A caller with a limit on written bytes must not use it up by reads.
         var wantsStoredResponse =
             request.Options.IdempotencyKey is not null && request.Caller?.Limits.WriteBytes is null;
         return !wantsStoredResponse || IsTooLargeToStore(request, input);
@@ -33,7 +34,7 @@ internal static class TransactionQuery
         using var rows = request.ReadRows();
         if (TransactionWrite.Bind(request, input, rows, out var transaction) is not null)
         {
-            // The transaction does not fit its tables' definitions. It is left to the path of writes.
+            // The transaction does not fit its tables' definitions, so it can't be measured. The write path handles it.
             return false;
         }
 
@@ -46,7 +47,9 @@ internal static class TransactionQuery
             );
     }
 
-    /// <summary>Runs the transaction, and yields to other reads when it takes long.</summary>
+    /// <summary>
+    /// Runs the transaction, and yields its thread whenever its time slice (<paramref name="pace"/>) is used up.
+    /// </summary>
     public static async ValueTask<Result> RunAsync(
         RequestContext request,
         TransactionInput input,
@@ -55,7 +58,7 @@ internal static class TransactionQuery
     )
     {
         var bindError = TransactionWrite.Bind(request, input, view, out var transaction);
-        // The second check rejects the read while waiting requests have used up the memory for rows.
+        // A read that yields holds rows while it waits. So it is also rejected if the budget for such rows is used up.
         if ((bindError ?? Rejections.OfWaitingRows(request.Node)) is { } problem)
         {
             return new Result.Rejected(problem);
@@ -64,7 +67,6 @@ internal static class TransactionQuery
         var read = new ReadTransaction(transaction, request.Options.Fences, view);
         foreach (var _ in read.Steps())
         {
-            // This read has used up its time slice.
             if (pace.IsLate)
             {
                 await pace.YieldAsync(read.Bytes, request.Aborted);

@@ -3,7 +3,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A transaction that goes through the log.</summary>
+/// <summary>
+/// A transaction of the HTTP API that goes through the log. The write path calls the steps of a <see cref="Write"/> in
+/// this order: <c>Authorize</c>; <c>DecideAsync</c>, which proposes the entry that <c>Prepare</c> encodes; and
+/// <c>Conclude</c>, which turns the outcome into a result.
+/// </summary>
+/// <remarks>
+/// Deleting a large range row by row would delay all other writes. So a transaction that ends with such a delete may be
+/// proposed as a <see cref="Clearing"/>, an entry that removes the range at a fixed cost.
+/// </remarks>
 internal sealed class TransactionWrite(TransactionInput input) : Write
 {
     /// <summary>
@@ -79,8 +87,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     private static bool IsRangeDelete(OperationInput operation) => operation is DeleteRangeInput;
 
     /// <summary>
-    /// Converts a transaction that only reads and then deletes a large range into a clearing: an entry that removes the
-    /// range at a fixed cost, and so blocks no other write. Returns null for any other transaction.
+    /// Converts a transaction that only reads and then deletes a large range into a clearing. Returns null for any
+    /// other transaction.
     /// </summary>
     private static Clearing? AsClearing(RequestContext request, Transaction transaction)
     {
@@ -140,8 +148,9 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         var usesSharedTable = tables.Values.Any(static table => !table.Definition.Sites.IsEmpty);
         if (usesSharedTable)
         {
-            // Shared tables have two more limits: on the items that patches give a row, and on the disk space that the
-            // other sites need to apply the transaction.
+            // Tables that are shared with other clusters have two more limits: on the number of items in a row's sets
+            // and maps, which patches can raise, and on the disk space that the other clusters need to apply the
+            // transaction.
             fault ??=
                 SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MaxItems)
                 ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MaxItems);

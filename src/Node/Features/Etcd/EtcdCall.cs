@@ -9,9 +9,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Etcd;
 
 /// <summary>
-/// One request of an etcd client, whether it came by gRPC or by the JSON gateway. It adapts the request to the
-/// protocol-neutral <c>Api</c> layer, which reports its result here and may forward the request to the leader.
+/// One request of an etcd client, whether it came by gRPC or by the JSON gateway. Every etcd handler gets one, and
+/// passes it to the protocol-neutral <c>Api</c> layer as its <see cref="RequestContext"/>.
 /// </summary>
+/// <remarks>
+/// <c>Api</c> sends no response to an etcd client. Instead, a call goes through three stages:
+/// 1. <see cref="ForwardAs"/> records which etcd method and message to send, in case another node leads.
+/// 2. The handler calls <c>Api</c>, which leaves its result in <see cref="Result"/>. If <c>Api</c> has forwarded the
+/// request, the leader's response is in <see cref="LeaderStatus"/>.
+/// 3. The handler builds etcd's response, and charges the rows in it to <see cref="Budget"/>.
+/// </remarks>
 /// <param name="http">The underlying HTTP request.</param>
 /// <param name="deadline">How long it may take.</param>
 /// <param name="aborted">Cancelled when the client is gone.</param>
@@ -79,7 +86,10 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>Counts the memory of its response, until that is sent.</summary>
     public ResponseMeter Budget => _budget ??= CreateResponseBudget();
 
-    /// <summary>The budget, if it was used. A call that is run again starts with that of its last run.</summary>
+    /// <summary>
+    /// <see cref="Budget"/>, or null if nothing has needed it. When a request lacks memory, the server waits for some
+    /// and runs the request again as a new call. It passes that memory on through this property.
+    /// </summary>
     public ResponseMeter? UsedBudget
     {
         get => _budget;
@@ -136,7 +146,10 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         return Caller is null || caller is not null;
     }
 
-    /// <summary>Checks the caller again, after a wait for its request that the client can prolong.</summary>
+    /// <summary>
+    /// Authenticates the caller again, and updates its rights. A client can send its request slowly, so its token may
+    /// have been revoked or expired since the call began.
+    /// </summary>
     /// <returns>Why it may not go on; null if it may, with its present rights.</returns>
     public EtcdStatus? Readmit()
     {
@@ -145,8 +158,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
             return null;
         }
 
-        // WasAdmitted accepts a token for a few minutes after its expiry. A JWT does not get that grace, because most
-        // of these calls can return rows.
+        // WasAdmitted accepts a token for a few minutes after its expiry. A JWT, which comes from an external issuer,
+        // does not get that grace, because most of these calls can return rows.
         var isJwt = Caller.Issuer is not null;
         if (Node.Authenticator!.Find(Credentials with { WasAdmitted = !isJwt }) is not { } caller)
         {
@@ -157,7 +170,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         return null;
     }
 
-    /// <summary>Admits a parsed transaction under its caller's limits.</summary>
+    /// <summary>Counts a parsed transaction against its caller's rate limits. Returns the rejection, or null.</summary>
     /// <inheritdoc cref="CallerAccount.AdmitTransaction"/>
     public EtcdStatus? AdmitTransaction(int operations, long writeBytes, bool reads) =>
         StatusOfLimit(Account?.AdmitTransaction(operations, writeBytes, reads));

@@ -9,14 +9,21 @@ namespace RaftCluster.Node.Features.Etcd;
 
 /// <summary>
 /// Proposes the transactions of etcd's clients to the log, and translates failures into etcd's statuses.
-/// A proposal returns either an outcome, or an early end: a status that the handler must return at once. That is a
-/// rejection, or, if a follower has forwarded the whole call, OK with the leader's <see cref="EtcdStatus.Response"/>.
 /// </summary>
+/// <remarks>
+/// A follower usually forwards only the transaction, and gets its outcome back. But if the leader must examine the
+/// write first, as for a large delete, the follower forwards the whole etcd call. So a proposal ends in one of three
+/// ways:
+/// - with an outcome, from which the handler builds its response;
+/// - with a status that rejects the call;
+/// - with the status OK, which carries the leader's complete <see cref="EtcdStatus.Response"/>.
+/// The last two are both returned as <c>Rejection</c>, because the handler just returns either.
+/// </remarks>
 internal sealed class EtcdProposals(NodeServices api)
 {
     /// <summary>
-    /// A follower may have to leave the raise to revision 1 to the leader, but etcd's API has no method for that. So it
-    /// asks the leader for the list of members: any token may do that, and the leader raises before it responds.
+    /// The call that a follower forwards if the leader itself must raise the cluster to revision 1. etcd's API has no
+    /// method for that. But any token may list the members, and the leader raises the revision before it responds.
     /// </summary>
     private static readonly LeaderMethod _listMembersToRaise = new(
         "Cluster/MemberList",
@@ -77,8 +84,8 @@ internal sealed class EtcdProposals(NodeServices api)
     }
 
     /// <summary>
-    /// Returns the status of a write that this node did not complete itself, and records the revision of the leader's
-    /// response in the session.
+    /// Returns the status of a write that was rejected or forwarded as a whole. It records the revision of the leader's
+    /// response in <c>Session</c>, so that later reads on this node wait for that write.
     /// </summary>
     public EtcdStatus StatusOf(EtcdCall call, Result? result)
     {
@@ -102,14 +109,14 @@ internal sealed class EtcdProposals(NodeServices api)
     /// </summary>
     private (Outcome?, EtcdStatus?) Conclude(RequestContext request, Proposal? proposal, Result? result)
     {
+        if (proposal is null)
+        {
+            return (null, StatusOf((EtcdCall)request, result));
+        }
+
         if (proposal is not Proposal.Done done)
         {
-            return (
-                null,
-                proposal is null
-                    ? StatusOf((EtcdCall)request, result)
-                    : EtcdRejections.OfAny(Rejections.OfProposal(proposal, isRetryable: false))
-            );
+            return (null, EtcdRejections.OfAny(Rejections.OfProposal(proposal, isRetryable: false)));
         }
 
         api.Session.Acknowledge(done.Outcome.Revision);
@@ -120,18 +127,18 @@ internal sealed class EtcdProposals(NodeServices api)
     private async ValueTask<Reply> RaiseRevisionAsync(EtcdCall call)
     {
         _ = call.ForwardAs(_listMembersToRaise, new MemberListRequest { Linearizable = true });
-        var (outcome, earlyEnd) = await ProposeAsync(
+        var (outcome, status) = await ProposeAsync(
             EntryCodec.EncodeTransaction(Compaction.Of(revision: 1, raises: true)),
             call
         );
         // NotCapable means that some member runs a version that can't raise the revision directly.
-        if (earlyEnd == EtcdStatus.NotCapable)
+        if (status == EtcdStatus.NotCapable)
         {
-            (outcome, earlyEnd) = await GrantAndEndAsync(call);
+            (outcome, status) = await GrantAndEndAsync(call);
         }
 
-        // An early end with a response is no failure: the leader has listed the members, and so has reached revision 1.
-        if (earlyEnd is { Response: null } failure)
+        // A status with a response is no failure: the leader has listed the members, and so has reached revision 1.
+        if (status is { Response: null } failure)
         {
             return failure;
         }

@@ -219,7 +219,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     }
 
     // Serves one call: it reads the client's timeout, authenticates the caller, admits a long-lived call, receives the
-    // request, and runs the method under a deadline.
+    // request, and runs the method. A call that finds the node overloaded may be run several times.
     private async ValueTask<Reply> ServeAsync(Call http, EtcdMethod method, IEtcdStream stream)
     {
         if (GrpcStream.ReadTimeout(http.Request.Headers, out var clientTimeout) is { } malformed)
@@ -266,16 +266,15 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
 
         var startedAt = api.Time.GetTimestamp();
-        var arrived = method.TryReceive(stream);
-        var (request, fault) = arrived ?? await ReceiveAsync(http, method, stream, clientTimeout);
+        var arrivedAtOnce = method.TryReceive(stream);
+        var (request, fault) = arrivedAtOnce ?? await ReceiveAsync(http, method, stream, clientTimeout);
         if (fault is not null)
         {
             return fault;
         }
 
-        // A stream outlives the deadline below, and ends only at its client's own timeout.
+        // A stream outlives the deadline of a run, and ends only at its client's own timeout.
         using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
-        var halfOfRun = EtcdLimits.MaxWait / 2;
         ResponseMeter? budget = null;
         for (var runs = 0; ; runs++)
         {
@@ -285,35 +284,51 @@ internal sealed class EtcdServer(Http.HttpServices api)
             var call = CreateCall(http, credentials, deadline, budget, streamLimit?.Token ?? http.Aborted);
 
             // The caller's token may have ended during a wait.
-            var hasWaited = arrived is null || runs > 0;
+            var hasWaited = arrivedAtOnce is null || runs > 0;
             var reply =
                 (hasWaited ? call.Readmit() : null)
                 ?? await RunAsync(call, method, stream, request, usesClientTimeout: left < EtcdLimits.MaxWait);
 
-            // A call that got no memory, or no turn in most of a run, has changed nothing. It runs again.
+            // A unary call that is rejected as overloaded has changed nothing, so it may run again. If it lacked memory
+            // for its response, wait for that memory, which the next run inherits.
             budget = call.UsedBudget;
             var elapsed = api.Time.GetElapsedTime(startedAt);
             var waitLeft = Within(clientTimeout - elapsed, EtcdLimits.MaxMemoryWait - elapsed);
+            var isOverloaded = !method.IsStream && reply.Status == EtcdStatus.TooManyRequests;
             var runsAgain =
-                !method.IsStream
-                && reply.Status == EtcdStatus.TooManyRequests
+                isOverloaded
                 && (
                     budget is { LacksMemory: true }
                         ? await budget.TryWaitAsync(waitLeft, api.Time, http.Aborted)
-                        : method.AccessesRows && waitLeft > halfOfRun && deadline.Remaining < halfOfRun
+                        : DeservesAnotherRun(method, deadline, waitLeft)
                 );
             if (!runsAgain)
             {
+                // AtMostOnce replaces a status after which etcd's client would repeat a write.
                 return reply with { Status = method.AtMostOnce(reply.Status) };
             }
         }
+    }
+
+    /// <summary>
+    /// Whether to repeat an overloaded call that did not lack memory. A call on rows that was rejected late in its run
+    /// has waited in a queue, such as that of long reads. It may queue again if enough time is left. One that was
+    /// rejected early is not repeated, because that would be a busy loop.
+    /// </summary>
+    private static bool DeservesAnotherRun(EtcdMethod method, Deadline lastRun, TimeSpan waitLeft)
+    {
+        var halfOfRun = EtcdLimits.MaxWait / 2;
+        return method.AccessesRows && waitLeft > halfOfRun && lastRun.Remaining < halfOfRun;
     }
 
     /// <summary>The shorter of two times, and never less than zero.</summary>
     private static TimeSpan Within(TimeSpan? left, TimeSpan limit) =>
         TimeSpan.FromTicks(Math.Max(0, Math.Min(left?.Ticks ?? long.MaxValue, limit.Ticks)));
 
-    /// <summary>Waits for a call's request. Only silence and the client's own timeout end a slow upload.</summary>
+    /// <summary>
+    /// Waits for a call's request. A slow upload may take any time, unless the client stops sending or its own timeout
+    /// ends.
+    /// </summary>
     private async ValueTask<(IMessage? Request, EtcdStatus? Fault)> ReceiveAsync(
         Call http,
         EtcdMethod method,

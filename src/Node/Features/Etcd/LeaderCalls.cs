@@ -78,13 +78,11 @@ internal static class LeaderCalls
         {
             using var response = await forwarder.SendAsync(request, deadline.Token);
             var status = await ReadAsync(call, response, deadline.Token);
-            // Report that nothing was done, so that the call is retried, if the node no longer leads, or if it is
-            // unavailable and a retry is harmless. NotCapable (not supported) has the same code, but a retry would not
-            // help.
+            // NothingDone makes the caller retry. That is right if the node no longer leads, or if it is unavailable
+            // and a repeat is harmless. NotCapable has the code Unavailable too, but a retry would not help.
             var isUnavailable = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
-            return status == EtcdStatus.NotLeader || (isUnavailable && method.IsRepeatable)
-                ? (Forwarded.NothingDone, null)
-                : (Forwarded.Answered, status);
+            var shouldRetry = status == EtcdStatus.NotLeader || (isUnavailable && method.IsRepeatable);
+            return shouldRetry ? (Forwarded.NothingDone, null) : (Forwarded.Answered, status);
         }
         catch (Exception failed)
             when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
@@ -93,14 +91,22 @@ internal static class LeaderCalls
         }
     }
 
-    /// <summary>Reserves memory for the leader's response, which stays unread until there is some.</summary>
-    private static async ValueTask<bool> TryChargeAsync(EtcdCall call, long length, CancellationToken limit) =>
-        call.Budget.Charge(length) is null
-        || (
-            call.Budget.LacksMemory
+    /// <summary>
+    /// Reserves memory for the leader's response before it is read. If other responses hold the memory, it waits once
+    /// and tries again.
+    /// </summary>
+    private static async ValueTask<bool> TryChargeAsync(EtcdCall call, long length, CancellationToken limit)
+    {
+        var rejection = call.Budget.Charge(length);
+        if (rejection is null)
+        {
+            return true;
+        }
+
+        return call.Budget.LacksMemory
             && await call.Budget.TryWaitAsync(call.Deadline.Remaining, call.Node.Time, limit)
-            && call.Budget.Charge(length) is null
-        );
+            && call.Budget.Charge(length) is null;
+    }
 
     /// <summary>
     /// Reads a gRPC response: at most one message, and then the status. A successful status carries the message.

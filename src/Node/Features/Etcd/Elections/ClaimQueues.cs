@@ -22,7 +22,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// <summary>One read caches this many claims per waiter, so the waiters' budget bounds that memory too.</summary>
     private const int CachedPerWaiter = 8;
 
-    private static readonly Comparer<Entry> _byAge = Comparer<Entry>.Create(
+    private static readonly Comparer<CachedClaim> _byAge = Comparer<CachedClaim>.Create(
         static (left, right) =>
             left.Created != right.Created
                 ? left.Created.CompareTo(right.Created)
@@ -49,14 +49,14 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                 _queues[prefix] = queue = new WaitQueue(prefix);
             }
 
-            var ownClaim = new Entry(created, key);
+            var ownClaim = new CachedClaim(created, key);
             queue.Cached.Add(ownClaim);
             queue.Waiters++;
             return new Waiter(this, queue, ownClaim);
         }
     }
 
-    private static bool ExistsIn(IRowReader view, Entry claim) =>
+    private static bool ExistsIn(IRowReader view, CachedClaim claim) =>
         view.Get(TableNames.KeyValue, claim.Key.Span, view.Position.Revision)?.Created == claim.Created;
 
     private void Leave(WaitQueue queue)
@@ -70,23 +70,27 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         }
     }
 
-    private async ValueTask<QueuePosition> GetPositionAsync(WaitQueue queue, Entry ownClaim, CancellationToken aborted)
+    private async ValueTask<QueuePosition> GetPositionAsync(
+        WaitQueue queue,
+        CachedClaim ownClaim,
+        CancellationToken aborted
+    )
     {
         while (true)
         {
             aborted.ThrowIfCancellationRequested();
-            Entry? predecessor;
-            bool isComplete;
+            CachedClaim? predecessor;
+            bool hasAllOlderClaims;
             lock (_gate)
             {
                 // Claims sort by revision and then by key. With an empty key, the upper bound lies before every claim
                 // of the waiter's own revision.
                 var older = queue.Cached.GetViewBetween(
-                    new Entry(long.MinValue, ByteString.Empty),
-                    new Entry(ownClaim.Created, ByteString.Empty)
+                    new CachedClaim(long.MinValue, ByteString.Empty),
+                    new CachedClaim(ownClaim.Created, ByteString.Empty)
                 );
                 predecessor = older.Max;
-                isComplete = ownClaim.Created <= queue.CompleteUpTo;
+                hasAllOlderClaims = ownClaim.Created <= queue.CompleteUpTo;
             }
 
             // Open the view after reading the cache, so that it includes everything that other waiters have seen.
@@ -99,7 +103,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
 
             // A cached predecessor counts if it still exists. Without one, the waiter is first only if the cache has
             // all older claims.
-            var isCertain = predecessor is null ? isComplete : ExistsIn(view, predecessor);
+            var isCertain = predecessor is null ? hasAllOlderClaims : ExistsIn(view, predecessor);
             if (isCertain)
             {
                 return new QueuePosition(predecessor?.Key, Exists: true, view.Position.Revision);
@@ -117,7 +121,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         }
     }
 
-    private void Forget(WaitQueue queue, Entry gone)
+    private void Forget(WaitQueue queue, CachedClaim gone)
     {
         lock (_gate)
         {
@@ -126,18 +130,26 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     }
 
     /// <summary>
-    /// Reads the range, and caches the claim directly before the waiter's. If there is none, the waiter is first, and
-    /// this caches the claims after it, so that the next waiters need no read. For example, the waiter's claim is of
-    /// revision 5, others are of 7, 9 and 12, and two may be cached. It caches 7 and 9, and the cache is then complete
-    /// up to revision 11. So the waiter of 12 will scan again.
+    /// Scans all claims to the name. If some are older than the waiter's, it caches the newest of those, the
+    /// predecessor. Otherwise the waiter is first, and it caches the claims that follow, so that their waiters need no
+    /// scan.
     /// </summary>
-    private async ValueTask FillCacheAsync(IRowReader view, WaitQueue queue, Entry ownClaim, CancellationToken aborted)
+    /// <remarks>
+    /// For example, the waiter's claim is of revision 5, others are of 7, 9 and 12, and two may be cached. It caches 7
+    /// and 9. The cache is then complete up to revision 11, so the waiter of 12 will scan again.
+    /// </remarks>
+    private async ValueTask FillCacheAsync(
+        IRowReader view,
+        WaitQueue queue,
+        CachedClaim ownClaim,
+        CancellationToken aborted
+    )
     {
         // The revision up to which the cache will have all claims, if no predecessor is found.
         var completeUpTo = view.Position.Revision;
         var maxCached = CachedPerWaiter * queue.Waiters;
-        // The newest claim leaves this queue first.
-        var laterClaims = new PriorityQueue<Entry, long>();
+        // The priority is the negated revision, so Dequeue removes the newest claim.
+        var laterClaims = new PriorityQueue<CachedClaim, long>();
         var pace = new Pace(reads);
         Row? predecessor = null;
         foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), completeUpTo))
@@ -156,7 +168,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             }
             else if (isLaterToCache)
             {
-                laterClaims.Enqueue(EntryOf(row), -row.Created);
+                laterClaims.Enqueue(CachedClaimOf(row), -row.Created);
                 if (laterClaims.Count > maxCached)
                 {
                     // Too many to cache: drop the newest. The cache is then complete only below its revision.
@@ -165,8 +177,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             }
             else if (row.Created == ownClaim.Created && !row.Key.Span.SequenceEqual(ownClaim.Key.Span))
             {
-                // One transaction created this claim and the waiter's. It is not cached, so the cache must not count as
-                // complete for later waiters, which have it as a predecessor.
+                // One transaction created both this claim and the waiter's. This claim is not cached, although later
+                // waiters must wait for it. So the cache is not complete for them.
                 completeUpTo = ownClaim.Created;
             }
 
@@ -182,7 +194,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         {
             if (predecessor is not null)
             {
-                queue.Cached.Add(EntryOf(predecessor));
+                queue.Cached.Add(CachedClaimOf(predecessor));
                 return;
             }
 
@@ -191,7 +203,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         }
     }
 
-    private static Entry EntryOf(Row row) => new(row.Created, ByteString.CopyFrom(row.Key.Span));
+    private static CachedClaim CachedClaimOf(Row row) => new(row.Created, ByteString.CopyFrom(row.Key.Span));
 
     /// <summary>A waiter's position in the queue.</summary>
     /// <param name="Predecessor">The key of an older claim; null when there is none.</param>
@@ -200,7 +212,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     internal readonly record struct QueuePosition(ByteString? Predecessor, bool Exists, long Revision);
 
     /// <summary>One waiter's registration. Disposing it leaves the queue.</summary>
-    internal sealed class Waiter(ClaimQueues queues, WaitQueue queue, Entry ownClaim) : IDisposable
+    internal sealed class Waiter(ClaimQueues queues, WaitQueue queue, CachedClaim ownClaim) : IDisposable
     {
         /// <summary>
         /// Finds the waiter's position. Claims that this node has not applied yet can only be newer, so they do not
@@ -212,8 +224,8 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         public void Dispose() => queues.Leave(queue);
     }
 
-    /// <summary>A claim.</summary>
-    internal sealed record Entry(long Created, ByteString Key);
+    /// <summary>A claim's key, and the revision that created it.</summary>
+    internal sealed record CachedClaim(long Created, ByteString Key);
 
     /// <summary>The state that the waiters for one name share.</summary>
     internal sealed class WaitQueue(ByteString prefix)
@@ -223,7 +235,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         public int Waiters { get; set; }
 
         /// <summary>The cached claims. A claim stays here until a waiter finds that it is gone.</summary>
-        public SortedSet<Entry> Cached { get; } = new(_byAge);
+        public SortedSet<CachedClaim> Cached { get; } = new(_byAge);
 
         /// <summary>Every claim created up to this revision is either cached or gone.</summary>
         public long CompleteUpTo { get; set; }

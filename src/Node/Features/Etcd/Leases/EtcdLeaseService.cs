@@ -195,9 +195,9 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     }
 
     /// <summary>
-    /// Generates a random lease id. etcd's clients know no epochs, and renew their ids in whichever cluster is at the
-    /// old address, so ids must not repeat. They are above every revision, from which other leases get their ids, and
-    /// below 2^53 because the HTTP API returns them as JSON numbers.
+    /// Generates a random lease id. A counter could repeat ids after a restore, which etcd's clients do not notice: a
+    /// client would then renew somebody else's lease. The ids are above every revision, from which other leases get
+    /// their ids, and below 2^53, because the HTTP API returns them as JSON numbers.
     /// </summary>
     private static long NewId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
 

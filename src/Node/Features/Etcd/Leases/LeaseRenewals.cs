@@ -10,6 +10,12 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// form a batch, which needs one call to the leader and one confirmation by a majority. So the round trip between the
 /// nodes does not limit the number of a client's leases.
 /// </summary>
+/// <remarks>
+/// A follower forwards a batch as one message, with two fields that etcd does not have: <c>MoreIds</c> in the request,
+/// and <c>MoreTtls</c> in the response. For the leases 7, 8 and 9 it sends ID = 7 and MoreIds = [8, 9]. The response
+/// may cover only a prefix of the batch: if 9 is rejected, it has the TTLs of 7 and 8. A leader of an earlier release
+/// ignores MoreIds, and renews only 7. The follower then renews the rest one by one.
+/// </remarks>
 /// <param name="reads">Waits until this node's rows are current.</param>
 internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {
@@ -97,7 +103,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
         return (request, error);
     }
 
-    // A follower's message is a batch already, and gets one response.
+    // Serves a call that a follower has forwarded. Its message is a batch already, and gets one response.
     private async Task<EtcdStatus> ServeFollowerAsync(EtcdCall call, IEtcdStream stream, CancellationToken end)
     {
         while (true)
@@ -108,8 +114,11 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
                 return error ?? EtcdStatus.Ok;
             }
 
-            // A caller has an account here only if no node has charged it, and must not evade its limit by batches.
-            var more = request.MoreIds.Take(call.Account is null ? MaxBatch - 1 : 0);
+            // A call from a real follower has no rate-limit account here, because the follower has charged it. A call
+            // with an account comes from a client that poses as a follower. Ignore its MoreIds, which would evade its
+            // limit.
+            var maxMoreIds = call.Account is null ? MaxBatch - 1 : 0;
+            var more = request.MoreIds.Take(maxMoreIds);
             var reply = await RenewAsync(call, [request.ID, .. more]);
             if (reply.Message is not { } response)
             {
@@ -120,15 +129,17 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
         }
     }
 
+    // Serves a client's own stream. One read, next, is always in progress, also while a batch is being renewed.
     private async Task<EtcdStatus> ServeClientAsync(EtcdCall call, IEtcdStream stream, CancellationToken end)
     {
         using var reading = CancellationTokenSource.CreateLinkedTokenSource(end);
         var next = ReadAsync(call, stream, reading.Token);
         try
         {
+            // Wait for a request. Without one, the stream has ended.
             while (await next is (not null, _))
             {
-                // Take what has arrived, and wait for nothing more.
+                // Take that request and all that have arrived behind it, and wait for no more.
                 var batch = new List<long>();
                 while (batch.Count < MaxBatch && next.IsCompletedSuccessfully && await next is ({ } request, _))
                 {
@@ -157,7 +168,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
     private async Task<EtcdStatus?> RespondAsync(EtcdCall call, IEtcdStream stream, List<long> batch)
     {
         Reply[] replies = [await RenewAsync(call, batch)];
-        for (var done = 0; ; )
+        for (var answered = 0; ; )
         {
             foreach (var reply in replies)
             {
@@ -172,22 +183,22 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
                         new LeaseKeepAliveResponse
                         {
                             Header = renewed.Header,
-                            ID = batch[done++],
+                            ID = batch[answered++],
                             TTL = ttl,
                         }
                     );
                 }
             }
 
-            if (done == batch.Count)
+            if (answered == batch.Count)
             {
                 return null;
             }
 
-            // The next lease is rejected, or the leader is of an earlier release and has read only the first id. Such
-            // a leader shares its confirmations among concurrent calls.
+            // Only a prefix was renewed. Send the next leases singly, which also gets the error of a rejected one. Send
+            // them concurrently, so that they still share the leader's confirmation by a majority.
             replies = await Task.WhenAll(
-                batch.Skip(done).Take(MaxSingleCalls).Select(id => RenewAsync(call, [id]).AsTask())
+                batch.Skip(answered).Take(MaxSingleCalls).Select(id => RenewAsync(call, [id]).AsTask())
             );
         }
     }
@@ -201,6 +212,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
             return unconfirmed;
         }
 
+        // Renew the leases up to the first one that the caller may not use. If that is the very first, reject the call.
         Problem? denied = null;
         long[] permitted =
         [
@@ -223,7 +235,8 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
             return LeaderCalls.ForwardToLeader;
         }
 
-        // A TTL of 0 tells the client that the lease has ended.
+        // Report the TTLs up to the first lease that was rejected for lack of disk space. A TTL of 0 tells the client
+        // that the lease has ended.
         long[] ttls =
         [
             .. responses

@@ -62,8 +62,8 @@ internal sealed class KeyValueService(
         var operation = new RequestOp { RequestPut = request };
         var transaction = ToTransaction(operation);
 
-        // One row never exceeds the limit on a write's work, so the result is ignored. But a write that rewrites or
-        // returns a long row must wait for a permit.
+        // CheckAsync measures the work of applying the write, by which a write of a long row is throttled. Its result
+        // is ignored, because one row never exceeds the limit on that work.
         _ = await WriteWorkLimits.CheckAsync(call, [transaction], call.Deadline);
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
@@ -127,7 +127,7 @@ internal sealed class KeyValueService(
             : await WriteLargeAsync(call, operation, rejection);
     }
 
-    /// <summary>Compacts history.</summary>
+    /// <summary>Compacts history: drops the old versions of rows below a revision.</summary>
     public async ValueTask<Reply> CompactAsync(EtcdCall call, CompactionRequest request)
     {
         if (await reads.ConfirmAsync(call) is { } error)
@@ -135,9 +135,10 @@ internal sealed class KeyValueService(
             return error;
         }
 
-        // Subscriptions and sites hold history. Save how far they have read, so that they hold no more than they need.
+        // A subscription keeps the history that it has not delivered from being compacted. Save how far each has come,
+        // so that it keeps no more than it needs.
         await HistoryCompaction.SavePositionsAsync(api, call.Aborted);
-        long floor;
+        long oldestToKeep;
         using (var rows = call.ReadRows())
         {
             if (request.Revision < 0 || (request.Revision <= rows.OldestRevision && rows.OldestRevision > 0))
@@ -150,14 +151,14 @@ internal sealed class KeyValueService(
                 return EtcdStatus.FutureRevision;
             }
 
-            // Compact only as far as the holds allow, but report a success: Kubernetes compacts every five minutes, and
-            // must get one even while a subscription holds history.
-            floor = HistoryCompaction.LimitByHolds(api, rows, request.Revision).Floor;
+            // Compact only as far as the subscriptions allow, but report a success: Kubernetes compacts every five
+            // minutes, and must get one even while a subscription lags.
+            oldestToKeep = HistoryCompaction.LimitByHolds(api, rows, request.Revision).Floor;
         }
 
         // etcd accepts the revision 0, but the operation requires at least 1, which drops nothing.
         var (outcome, rejection) = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, floor)))),
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, oldestToKeep)))),
             call
         );
         return outcome is null
@@ -190,7 +191,8 @@ internal sealed class KeyValueService(
     private async ValueTask<Reply> DeleteRangeWithoutValuesAsync(EtcdCall call, DeleteRangeRequest request)
     {
         var keys = KeyRanges.Of(request.Key, request.RangeEnd);
-        // This delete reveals nothing about the rows, so the caller's rights to write are enough.
+        // A caller's rights to write may cover more keys than its rights to read. This delete returns no rows, so
+        // AsWriter checks it against the former alone.
         call.Caller = call.Caller?.AsWriter();
         await WritePath.RunAsync(call, new RangeWrite(TableNames.KeyValue, keys), body: default);
         if (call.Result is Result.RangeDeleted done)

@@ -94,8 +94,9 @@ internal static class RangeResponses
     }
 
     /// <summary>
-    /// Sorts the rows without their values, unless the value is the sort key, and then reads the values of the rows
-    /// that are returned. With a limit, it keeps only that many rows while it scans.
+    /// Reads a range that is sorted by something other than the key, in two passes. The first scans the range, and
+    /// keeps the rows that will be returned: with a limit of 10, the best 10 so far. To save memory it drops their
+    /// values, unless it sorts by them. The second pass sorts the kept rows, and reads their values again.
     /// </summary>
     private static async ValueTask<EtcdStatus?> ReadSortedAsync(
         RangeResponse response,
@@ -117,10 +118,12 @@ internal static class RangeResponses
             var isMatch = MatchesFilters(request, row);
             var isFull = request.Limit > 0 && kept.Count == request.Limit;
             response.More |= isMatch && isFull;
-            if (isMatch && (!isFull || order.Compare(row, kept.Peek()) < 0))
+            var isKept = isMatch && (!isFull || order.Compare(row, kept.Peek()) < 0);
+            if (isKept)
             {
                 // The key shares its buffer with the value, so copy it, or the value's memory would stay in use.
                 var found = isByValue ? row : row with { Key = row.Key.ToArray(), Value = default };
+                // With a full queue, the row replaces the worst one, so only the difference is charged.
                 if (call.Budget.Charge(SizeOf(found) - (isFull ? SizeOf(kept.Dequeue()) : 0)) is { } rejection)
                 {
                     return rejection;
@@ -135,6 +138,7 @@ internal static class RangeResponses
             }
         }
 
+        // The second pass.
         foreach (var row in kept.UnorderedItems.Select(static item => item.Element).Order(order))
         {
             var withValue =

@@ -5,7 +5,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd.Rows;
 
-/// <summary>etcd's methods <c>Range</c> and <c>RangeStream</c>.</summary>
+/// <summary>etcd's methods <c>Range</c> and <c>RangeStream</c>, which read from this node's rows.</summary>
+/// <remarks>
+/// <c>Range</c> responds with one message, however long that is. A short response is returned to the server as a
+/// <see cref="Reply"/>. A longer one is written to the connection here, piece by piece, and the reply is then just the
+/// status OK. One that does not fit in memory is read twice (<see cref="MaxBufferedBytes"/>).
+/// </remarks>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 {
@@ -104,7 +109,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         RangeResponse response
     )
     {
-        // Long reads take turns on the threads, by caller. The pace is this read's place in that queue.
+        // The pace makes a long read yield its thread after each time slice.
         var pace = call.BeginRead();
 
         // A step (a request that the node makes itself, as part of another call) needs its response in memory, and
@@ -132,16 +137,23 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return await SendBufferedAsync(call, response);
         }
 
-        // The response is too long to buffer, or got no memory. Discard what was read, and send it in chunks.
-        // If the call has waited for its memory, it keeps enough for a chunk that ends with a long row.
+        // The response is too long to buffer, or got no memory. Discard what was read, and send it in chunks. If the
+        // call has already waited for memory, it keeps enough for one chunk and one long row, so that it need not wait
+        // again.
         response.Kvs.Clear();
         call.Budget.RestartWithin(RangeChunkReader.ChunkBytes + call.Node.Options.EtcdMaxRequest);
         return await SendLongAsync(call, rows, request, response.Header);
     }
 
+    /// <summary>
+    /// Sends a response that is completely in memory. A long gRPC response is written in slices, so that it does not
+    /// delay the other streams of its connection. Any other is left to the server.
+    /// </summary>
     private static async ValueTask<Reply> SendBufferedAsync(EtcdCall call, RangeResponse response)
     {
-        var length = call.HasReservedResponse && GrpcStream.Matches(call.Http.Request) ? response.CalculateSize() : 0;
+        // A response without a reservation is short, so it is not even measured.
+        var mayNeedSlices = call.HasReservedResponse && GrpcStream.Matches(call.Http.Request);
+        var length = mayNeedSlices ? response.CalculateSize() : 0;
         if (length <= ChunkedRangeWriter.SliceBytes)
         {
             return Reply.Of(response);
@@ -151,6 +163,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         return await output.WriteInSlicesAsync(response) ? EtcdStatus.Ok : EtcdStatus.DeadlineExceeded;
     }
 
+    /// <summary>Sends a response that does not fit in memory, by reading the range twice from the same view.</summary>
     private static async ValueTask<EtcdStatus> SendLongAsync(
         EtcdCall call,
         IRowReader rows,

@@ -101,18 +101,17 @@ internal sealed class BoltFile
     private void WriteMeta(BoltPages pages)
     {
         var number = pages.Begin(BoltPageKind.Meta, elements: 0, bytes: 0);
-        // Magic, version, page size, flags (none), the root's page and its sequence counter (0), the free list's page,
-        // the number of pages, and a transaction id, for which the page's number serves.
+        // The fields of bbolt's struct meta, which a checksum follows.
         Span<byte> meta = stackalloc byte[56];
         BinaryPrimitives.WriteUInt32LittleEndian(meta, Magic);
         BinaryPrimitives.WriteUInt32LittleEndian(meta[4..], Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(meta[8..], BoltPages.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(meta[12..], 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(meta[8..], BoltPages.Length); // page size
+        BinaryPrimitives.WriteUInt32LittleEndian(meta[12..], 0); // flags
         BinaryPrimitives.WriteUInt64LittleEndian(meta[16..], _root);
-        BinaryPrimitives.WriteUInt64LittleEndian(meta[24..], 0);
+        BinaryPrimitives.WriteUInt64LittleEndian(meta[24..], 0); // the root's sequence counter
         BinaryPrimitives.WriteUInt64LittleEndian(meta[32..], FreePage);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[40..], _count);
-        BinaryPrimitives.WriteUInt64LittleEndian(meta[48..], number);
+        BinaryPrimitives.WriteUInt64LittleEndian(meta[48..], number); // transaction id
         pages.Bytes(meta);
         pages.U64(HashOf(meta));
         pages.End();

@@ -14,7 +14,8 @@ namespace RaftCluster.Node.Features.Etcd.Snapshots;
 internal static class SnapshotContent
 {
     /// <summary>
-    /// The offset of the sub-revision (the number within a transaction) in a key, after the revision and a separator.
+    /// etcd stores a row under the key <c>revision:i64, '_', sub-revision:i64</c>, big-endian. The sub-revision numbers
+    /// the rows of one transaction. This is its offset.
     /// </summary>
     private const int SubRevisionOffset = sizeof(long) + 1;
 
@@ -39,7 +40,7 @@ internal static class SnapshotContent
     public static IReadOnlyList<BoltBucket> Of(
         in AppliedPosition position,
         SortedRecords rows,
-        IEnumerable<(long Id, TimeSpan Term)> leases
+        IEnumerable<(long Id, TimeSpan Ttl)> leases
     )
     {
         var revision = new byte[SubRevisionOffset + sizeof(long)];
@@ -93,8 +94,8 @@ internal static class SnapshotContent
     }
 
     /// <summary>Encodes a lease. etcd stores its TTL in whole seconds, so that is rounded up.</summary>
-    private static byte[] Lease((long Id, TimeSpan Term) lease) =>
-        new StoredLease { ID = lease.Id, TTL = Math.Max(1, (long)Math.Ceiling(lease.Term.TotalSeconds)) }.ToByteArray();
+    private static byte[] Lease((long Id, TimeSpan Ttl) lease) =>
+        new StoredLease { ID = lease.Id, TTL = Math.Max(1, (long)Math.Ceiling(lease.Ttl.TotalSeconds)) }.ToByteArray();
 
     private static byte[] Number(long value)
     {

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Etcd.Upkeep;
 
 /// <summary>
-/// Records in the cluster, as a replicated note (the marker), that etcd's clients use it. A restore or recovery that
-/// finds the marker raises the revision, so that those clients never see it go back.
+/// Stores a replicated flag (the marker) which says that etcd's clients use this cluster. They rely on a revision that
+/// never goes back. So when a cluster with the marker is restored from a backup, or recovered, its revision is raised.
 /// </summary>
 internal sealed class EtcdUsageMarker(NodeServices api)
 {
@@ -22,8 +22,9 @@ internal sealed class EtcdUsageMarker(NodeServices api)
         method.Split('/')[0] is "KV" or "Watch" or "Lease" or "Lock" or "Election" or "Migration";
 
     /// <summary>
-    /// Proposes the marker in the background, once per term, because a member of an earlier version may have ignored
-    /// it.
+    /// Proposes the marker in the background. The server calls this for each call that indicates usage. It proposes
+    /// once per Raft term, rather than just once, because a member that ran an earlier release may have ignored the
+    /// marker.
     /// </summary>
     public void Record()
     {

@@ -72,7 +72,7 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
     private (BoltFile File, long Revision) LayOut(SortedRecords rows, CancellationToken stop)
     {
         AppliedPosition position;
-        List<(long Id, TimeSpan Term)> leases;
+        List<(long Id, TimeSpan Ttl)> leases;
         using (var view = api.Session.Read())
         {
             position = view.Position;

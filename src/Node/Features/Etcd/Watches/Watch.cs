@@ -10,6 +10,10 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// <summary>
 /// One watch of a <see cref="WatchStream"/>: its keys, its options, and its position in the change log.
 /// </summary>
+/// <remarks>
+/// The hub follows the node's changes, and wakes the watches that they concern. The stream then reads those changes
+/// through the watch's <see cref="Cursor"/>.
+/// </remarks>
 internal sealed class Watch : IDisposable
 {
     /// <summary>The memory of a watch, its cursor and its entry in the hub, without their keys.</summary>
@@ -110,10 +114,10 @@ internal sealed class Watch : IDisposable
         Memory?.Dispose();
     }
 
-    /// <summary>Marks the watch as having work to do; false if it was marked already.</summary>
+    /// <summary>Marks the watch as queued for its stream's next round; false if it is queued already.</summary>
     public bool TryMarkDue() => Interlocked.Exchange(ref _isDue, 1) == 0;
 
-    /// <summary>Clears that mark, before the work is done.</summary>
+    /// <summary>Clears that mark before the watch is read, so that a change during the read queues it again.</summary>
     public void ClearDue() => Volatile.Write(ref _isDue, 0);
 
     /// <summary>The common prefix of all keys in a range, as far as the bounds determine it.</summary>

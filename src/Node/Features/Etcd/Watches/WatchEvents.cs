@@ -22,9 +22,14 @@ internal readonly record struct WatchStep(
 
 /// <summary>
 /// Converts the changes that a watch's cursor yields into etcd's events. The cursor calls <see cref="Receive"/> for
-/// each change, and <see cref="EndTransaction"/> after each revision. A response has complete revisions, unless the
-/// watch allows fragments: a large revision is then sent in several responses. Not thread-safe.
+/// each change, and <see cref="EndTransaction"/> after each revision. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// A read normally ends between two revisions, once it has <see cref="SliceBytes"/>. There are two exceptions:
+/// - If the watch allows fragments, a read may end inside a large revision. The next read is then a continuation.
+/// - If an event can't be built, for lack of memory or because its previous row was compacted, its revision has failed.
+///   The read returns only the earlier revisions, and the next one starts at the failed revision again.
+/// </remarks>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
 internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
 {
@@ -144,8 +149,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
 
     public void EndTransaction()
     {
-        // End the read after a fragmented revision, by making it count as full. The stream's other watches have waited
-        // for all its fragments.
+        // This read has finished a fragmented revision, for which the stream's other watches had to wait. Let them go
+        // next: setting the size to the maximum makes IsFull end the read.
         if (_isContinuation)
         {
             _bytes = SliceBytes;

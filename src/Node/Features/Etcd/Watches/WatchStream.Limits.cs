@@ -5,9 +5,10 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 
 /// <content>
 /// A watch stream is one call of etcd's <c>Watch</c> method, and carries any number of watches (<c>_watches</c>). This
-/// part counts them against their caller's limits, which <c>call.Account</c> tracks. Each open watch takes a slot of
-/// the caller's limit on open requests. The stream itself has taken one, which covers one watch: three watches need two
-/// extra slots.
+/// part applies two limits of the caller's token, which <c>call.Account</c> tracks, as if each watch were a request:
+/// - The rate of requests. Creating a watch counts, except for the stream's first: opening the stream has counted.
+/// - The number of open requests, each of which takes a slot. The stream's own slot covers one watch, so three watches
+///   need two extra slots.
 /// </content>
 internal sealed partial class WatchStream
 {
@@ -35,7 +36,8 @@ internal sealed partial class WatchStream
             return null;
         }
 
-        // The stream looks its caller up each second, and the limits may have changed since the last request.
+        // The token's limits may have changed while the stream was open. call.Caller is refreshed each second, so copy
+        // its limits to the account.
         account.Apply(call.Caller!.Limits);
         // AdmitRequest counts only against the caller's rate. Enter also takes a slot, until Leave.
         var usesStreamSlot = _watches.Count == 0;
@@ -49,7 +51,7 @@ internal sealed partial class WatchStream
         return null;
     }
 
-    /// <summary>Releases the slots that are spare when only this many watches remain.</summary>
+    /// <summary>Releases the extra slots that the remaining watches do not need.</summary>
     private void ReleaseSlots(int remainingWatches)
     {
         var neededSlots = Math.Max(0, remainingWatches - 1);

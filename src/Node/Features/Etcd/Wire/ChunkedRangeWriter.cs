@@ -6,12 +6,16 @@ using RaftCluster.Node.Features.Etcd.Messages;
 namespace RaftCluster.Node.Features.Etcd.Wire;
 
 /// <summary>
-/// Sends one <see cref="RangeResponse"/> in chunks, so that it is never in memory as a whole. It writes protobuf to a
-/// gRPC client, and JSON to a client of etcd's HTTP gateway.
+/// Sends one long <see cref="RangeResponse"/> in pieces, which the client receives as a single message. It writes
+/// protobuf to a gRPC client, and JSON to a client of etcd's HTTP gateway.
 /// </summary>
+/// <remarks>
+/// A caller that reads the rows while it sends them passes one chunk after the other to <see cref="WriteAsync"/>. A
+/// caller that has the whole response uses <see cref="WriteInSlicesAsync"/>, which cuts it into such chunks.
+/// </remarks>
 internal sealed class ChunkedRangeWriter : IDisposable
 {
-    /// <summary>About how much of a response in memory is sent at once.</summary>
+    /// <summary>The approximate size of the chunks that <see cref="WriteInSlicesAsync"/> cuts.</summary>
     public const int SliceBytes = 128 << 10;
 
     private readonly HttpContext _http;
@@ -19,6 +23,8 @@ internal sealed class ChunkedRangeWriter : IDisposable
 
     /// <summary>Cancelled when the client disconnects, or the time for the whole response is up.</summary>
     private readonly CancellationTokenSource _limit;
+
+    // Whether a row was written as JSON, so that the next one needs a comma.
     private bool _hasRows;
 
     /// <param name="length">

@@ -48,17 +48,19 @@ internal abstract class EtcdMethod : RpcMethod
     public bool IndicatesUsage { get; set; }
 
     /// <summary>
-    /// The status for the client of a call that has started. etcd's Go client takes <c>DeadlineExceeded</c> and
-    /// <c>Canceled</c> for the end of one attempt, and sends any call again. So a call that may have written ends as
-    /// etcd ends it: with <see cref="EtcdStatus.TimedOut"/>, after which that client never repeats a write.
+    /// Replaces a status after which the client could apply a write twice. etcd's Go client sends any call again that
+    /// ends with <c>DeadlineExceeded</c> or <c>Canceled</c>, although it may have been applied. So a call that may have
+    /// written ends with <see cref="EtcdStatus.TimedOut"/> instead, as in etcd. That client does not repeat it then.
     /// </summary>
     public EtcdStatus AtMostOnce(EtcdStatus status) =>
-        status.Code is StatusCode.DeadlineExceeded or StatusCode.Canceled && !IsStream && Kind != RequestKind.Read
+        (status.Code is StatusCode.DeadlineExceeded or StatusCode.Canceled) && !IsStream && Kind != RequestKind.Read
             ? EtcdStatus.TimedOut
             : status;
 
     /// <summary>Reads the request without waiting. A stream has none, because its handler reads for itself.</summary>
-    /// <returns>The request or the error; null if the request has not arrived completely.</returns>
+    /// <returns>
+    /// The request or the error, or neither for a stream. Null if the request has not arrived completely.
+    /// </returns>
     public virtual (IMessage? Request, EtcdStatus? Fault)? TryReceive(IEtcdStream stream) => (null, null);
 
     /// <summary>Waits for the request that <see cref="TryReceive"/> did not find.</summary>
@@ -96,7 +98,8 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
 
     private ValueTask<Reply> RespondAsync(EtcdCall call, T request)
     {
-        // An exempt call, which renews or releases something, is not rejected for its bytes, but they still count.
+        // Count a write's bytes against its caller's rate limit. Renewals and releases (Exempt) are never rejected by
+        // that limit, but their bytes count too.
         if (Kind is RequestKind.Write or RequestKind.Exempt)
         {
             call.Account?.Charge(Limit.WriteBytes, request.CalculateSize());

@@ -103,12 +103,15 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     )
         where T : class, IMessage<T>
     {
-        // ReadAsync times only the message itself, because a stream may be silent before and after one.
+        // A unary call has three waits, and the client must not stall in any: for the message's prefix, for its body,
+        // and for the end of the input. ReadAsync times only the body, because a stream may be silent between messages.
+        // So the other two are timed here.
         using var silence = CancellationTokenSource.CreateLinkedTokenSource(stop);
         try
         {
             silence.CancelAfter(EtcdLimits.MaxSilence);
             var input = http.Request.BodyReader;
+            // Wait for the prefix, and consume nothing.
             input.AdvanceTo((await input.ReadAtLeastAsync(GrpcFrames.PrefixLength, silence.Token)).Buffer.Start);
             silence.CancelAfter(System.Threading.Timeout.Infinite);
             var read = await ReadAsync(parser, stop);
@@ -126,18 +129,19 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         }
     }
 
-    public async ValueTask<bool> ReserveAsync(int length, CancellationToken stop) =>
-        TryReserve(length)
-        || (
-            await bodies.WaitForMemoryAsync(
-                http,
-                _message!,
-                length,
-                (_consumed, length, Received: 0),
-                EtcdLimits.MaxMemoryWait,
-                stop
-            ) && TryReserve(length)
-        );
+    /// <summary>Like <see cref="TryReserve"/>, but waits for the memory; false if none comes in time.</summary>
+    public async ValueTask<bool> ReserveAsync(int length, CancellationToken stop)
+    {
+        if (TryReserve(length))
+        {
+            return true;
+        }
+
+        // After the wait, TryReserve finds the memory reserved, and reports the message as read.
+        var body = (Offset: _consumed, Length: (long)length, Received: 0L);
+        return await bodies.WaitForMemoryAsync(http, _message!, charge: length, body, EtcdLimits.MaxMemoryWait, stop)
+            && TryReserve(length);
+    }
 
     /// <summary>
     /// Reserves memory for the next message, in place of the previous one; false if the budget rejects it.

@@ -11,8 +11,8 @@ internal readonly record struct Reply(IMessage? Message, EtcdStatus Status)
     public static Reply Of(IMessage message) => new(message, EtcdStatus.Ok);
 
     /// <summary>
-    /// Converts the status with which a step has ended a call early. That is usually a rejection. But a step also ends
-    /// the call if it has forwarded it to the leader, and its status then carries the leader's successful response.
+    /// Lets a handler return a status as its reply. That is usually a rejection. But if the call was forwarded to the
+    /// leader and succeeded there, the status is OK, and carries the leader's response.
     /// </summary>
     public static implicit operator Reply(EtcdStatus status) =>
         status.Response is { } leaderResponse ? Of(leaderResponse) : new(null, status);

@@ -6,6 +6,11 @@ using RaftCluster.Node.Platform.Rpc;
 namespace RaftCluster.Node.Features.Etcd.Wire;
 
 /// <summary>Counts the rows of one etcd response as it grows, and reserves their memory. Not thread-safe.</summary>
+/// <remarks>
+/// A handler calls <see cref="Charge"/> for each row. If other responses hold the memory, the handler gives up its
+/// half-built response, because two that wait for each other's memory would never finish. The server then waits with
+/// <see cref="TryWaitAsync"/>, and runs the handler again with that memory reserved.
+/// </remarks>
 /// <param name="memory">An empty reservation of the budget for responses.</param>
 /// <param name="isJson">Whether the response is JSON, for etcd's HTTP gateway.</param>
 internal sealed class ResponseMeter(Reservation memory, bool isJson)
@@ -33,6 +38,8 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
 
     // The largest reservation that this caller can ever get; 0 until it is first needed.
     private long _largest;
+
+    // How often TryWaitAsync was called.
     private int _waits;
 
     /// <summary>Whether it has reserved something.</summary>
@@ -61,21 +68,28 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// <summary>Resets the count, and keeps the reservation for what comes next.</summary>
     public void Restart() => _charged = 0;
 
-    /// <summary>Resets the count. Of memory that it has waited for, it keeps enough for this size.</summary>
+    /// <summary>
+    /// Resets the count, for a response that will be sent in chunks of <paramref name="size"/> bytes instead. It
+    /// releases the memory. But a call that had to wait for its memory keeps enough for a chunk, or it could lose its
+    /// turn again.
+    /// </summary>
     public void RestartWithin(long size)
     {
-        memory.Resize(_waits > 0 ? Math.Min(memory.Amount, (size * _memoryFactor) + Step) : 0);
+        var hasWaited = _waits > 0;
+        memory.Resize(hasWaited ? Math.Min(memory.Amount, (size * _memoryFactor) + Step) : 0);
         _charged = 0;
     }
 
     /// <summary>
-    /// Releases the memory, and waits for enough to build the response again. Its full size is not known, so from the
-    /// third time on it asks for twice what was rejected.
+    /// Releases the memory, and waits for the amount that was rejected. The full size of the response is not known, so
+    /// the next run may be rejected further on. To bound the number of runs, the third and later waits ask for twice
+    /// the amount.
     /// </summary>
     /// <returns>False if it got none in time.</returns>
     public ValueTask<bool> TryWaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken stop)
     {
-        var amount = ++_waits > 2 ? Math.Max(_requested, Math.Min(2 * _requested, _largest)) : _requested;
+        _waits++;
+        var amount = _waits > 2 ? Math.Max(_requested, Math.Min(2 * _requested, _largest)) : _requested;
         LacksMemory = false;
         Release();
         return memory.TryResizeAsync(amount, timeout, time, stop);
@@ -100,8 +114,8 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// </summary>
     private EtcdStatus? Reserve(long size)
     {
-        // The budget keeps a part free for small reservations. A short response ignores the memory factor to qualify
-        // for that part, so that large responses never crowd it out.
+        // The budget keeps a part free for reservations up to MaxSmallSize. A short response reserves just that much,
+        // without the memory factor, so that large responses never crowd it out.
         if (size <= MemoryBudget.MaxSmallSize)
         {
             _requested = MemoryBudget.MaxSmallSize;
