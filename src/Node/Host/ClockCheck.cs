@@ -8,8 +8,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// Checks at startup whether the time of the stored history is ahead of this machine's clock. That means that the clock
-/// is not set yet, or that a leader's clock was once wrong.
+/// Checks at startup whether the last applied log entry has a time stamp in this machine's future. That stamp is called
+/// the history's time. If it is ahead, either this machine's clock is not set yet, or a leader's clock was once wrong.
 /// </summary>
 internal static partial class ClockCheck
 {
@@ -20,8 +20,8 @@ internal static partial class ClockCheck
 
     /// <summary>
     /// Waits while the history is ahead of the clock, because a machine that has just booted sets its clock soon. If
-    /// the other nodes' clocks agree with this one's, the history is wrong, and the node continues. The history's time
-    /// then stands still until the clocks catch up.
+    /// the clock turns out to be right, the node continues. Time stamps never go back, so new entries then keep the
+    /// history's time until the clocks reach it.
     /// </summary>
     /// <returns>False when the node was told to stop first.</returns>
     public static async Task<bool> WaitAsync(
@@ -39,20 +39,10 @@ internal static partial class ClockCheck
         {
             for (var polls = 0; history - time.GetUtcNow() > options.MaxClockSkew; polls++)
             {
-                // Continue if the operator says that the clock is right (--accept-history-time), or if a majority of
-                // the members has about the same time as this machine.
-                if (
-                    options.AcceptHistoryTime
-                    || (
-                        polls % PollsPerSurvey == 0
-                        && await ClockSurvey.AgreesAsync(
-                            NodeHost.ConsensusOptionsOf(options),
-                            members,
-                            time,
-                            stop.Token
-                        )
-                    )
-                )
+                // The clock is right if the operator says so (--accept-history-time), or if a majority of the members
+                // has about the same time as this machine.
+                var isSurveyDue = polls % PollsPerSurvey == 0;
+                if (options.AcceptHistoryTime || (isSurveyDue && await MajorityAgreesAsync()))
                 {
                     LogHistoryAhead(
                         log,
@@ -86,6 +76,9 @@ internal static partial class ClockCheck
         {
             return false;
         }
+
+        Task<bool> MajorityAgreesAsync() =>
+            ClockSurvey.AgreesAsync(NodeHost.ConsensusOptionsOf(options), members, time, stop.Token);
     }
 
     [LoggerMessage(

@@ -8,8 +8,10 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// Joins a new node to an existing cluster. The node sends a join request to any member, receives the list of members,
-/// and stores it before it serves.
+/// The startup of a node with <c>--join</c>, before it opens its data. <c>NodeProcess</c> calls one or two of these:
+/// - <see cref="FindAsync"/>, for an empty folder and <c>--members</c>: does the cluster exist already?
+/// - <see cref="RunAsync"/>, for an empty folder: asks a member to add this node, and stores the list of members.
+/// - <see cref="CheckAsync"/>, for a folder with data: does it belong to the cluster at that address?
 /// </summary>
 internal static partial class ClusterJoin
 {
@@ -32,7 +34,7 @@ internal static partial class ClusterJoin
     {
         using var client = new MembersClient(options.Security, known: static () => []);
         // Until it has joined, this server reports that the node is alive, so that no supervisor kills it.
-        using var waiting = new JoinStatusServer(options, time);
+        using var statusServer = new JoinStatusServer(options, time);
         for (var pause = _firstPause; ; pause = Backoff.Next(pause, _maxPause))
         {
             switch (await client.JoinAsync(options.Join!, options, stop))
@@ -41,8 +43,8 @@ internal static partial class ClusterJoin
                     return StoreMembership(options, folder, members);
                 case MembersReply.Rejected rejected:
                     return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
-                case MembersReply.Retryable retry when ReasonOf(retry) is var why && why != waiting.Reason:
-                    await waiting.SetReasonAsync(why);
+                case MembersReply.Retryable retry when ReasonOf(retry) is var why && why != statusServer.Reason:
+                    await statusServer.SetReasonAsync(why);
                     LogNotNow(log, options.Node, why);
                     break;
             }
@@ -50,7 +52,8 @@ internal static partial class ClusterJoin
             await Task.Delay(pause, time, stop);
         }
 
-        // The node's own response quotes its last reason, which would grow with each attempt.
+        // If --join names this node, the reply comes from the status server above, and quotes the last reason. Using
+        // that as the next reason would make the text grow with each attempt.
         string ReasonOf(MembersReply.Retryable retry) =>
             options.Join == options.Http
                 ? "--join names this node itself, and its folder is empty: name another member"
@@ -62,9 +65,12 @@ internal static partial class ClusterJoin
     /// member may have been removed or lost its disk, or the cluster may have been restored under another id.
     /// </summary>
     /// <remarks>
-    /// A node that does not respond may be the one with the data. So this waits for the node at <c>--join</c>, or for
-    /// all members: a load balancer at that address may not respond before a node is ready. <c>--first-start all</c>
-    /// always waits for all members, and a specified <c>majority</c> for nobody.
+    /// A node that does not respond may be the one with the data. So "no cluster" is concluded only when enough nodes
+    /// have responded without showing one. All other members are always enough. Short of that:
+    /// - By default, the node at <c>--join</c> is enough. That address may never respond, as with a load balancer that
+    ///   has no ready node. If it is this node's own, no response is needed.
+    /// - With an explicit <c>--first-start majority</c>, no response is needed.
+    /// - With <c>--first-start all</c>, nothing less is enough.
     /// </remarks>
     /// <returns>The URL through which it can be joined; null if there is no cluster.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
@@ -77,8 +83,8 @@ internal static partial class ClusterJoin
     {
         using var client = new MembersClient(options.Security, known: static () => []);
         // The other members wait for this node's response in the same way.
-        using var waiting = new JoinStatusServer(options, time);
-        var waitsForNobody =
+        using var statusServer = new JoinStatusServer(options, time);
+        var needsNoResponse =
             options.Join == options.Http || options.SpecifiedValues.Any(option => option.Name == "first-start");
         var others = options.Members.Where(member => member.Id != options.Node).ToList();
         // The --join address may be this node or be down, so query the other members too.
@@ -91,11 +97,13 @@ internal static partial class ClusterJoin
                 return urls[found];
             }
 
+            // A node without a cluster responds "retry later". ByNode excludes a response from a proxy, and none at
+            // all.
             bool HasResponded(Uri url) => replies[urls.IndexOf(url)] is MembersReply.Retryable { ByNode: true };
             var silent = others.Where(member => !HasResponded(member.Url));
             var names = string.Join(", ", silent.Select(member => member.Id));
-            var majoritySuffices = !options.NeedsAllToBegin && (waitsForNobody || HasResponded(options.Join!));
-            if (majoritySuffices || names.Length == 0)
+            var mayIgnoreSilent = !options.NeedsAllToBegin && (needsNoResponse || HasResponded(options.Join!));
+            if (mayIgnoreSilent || names.Length == 0)
             {
                 return null;
             }
@@ -103,9 +111,9 @@ internal static partial class ClusterJoin
             var why =
                 $"no cluster responds, and a new one needs a response from {names}, which may have the data. "
                 + "With --first-start majority it starts without them";
-            if (why != waiting.Reason)
+            if (why != statusServer.Reason)
             {
-                await waiting.SetReasonAsync(why);
+                await statusServer.SetReasonAsync(why);
                 LogNotNow(log, options.Node, why);
             }
 
@@ -129,8 +137,9 @@ internal static partial class ClusterJoin
     }
 
     /// <summary>
-    /// Whether a reply shows that the cluster exists. A rejection does, unless it came from a proxy. So does a restored
-    /// node that does not lead yet, which has writes under another cluster id.
+    /// Whether a reply shows that the cluster exists. A list of members does, and so does a rejection, unless it came
+    /// from a proxy. "Retry later" does if it comes from a node that was restored from a backup and has no leader yet:
+    /// its session token shows writes, and another cluster id than a new cluster would get.
     /// </summary>
     private static bool ShowsCluster(MembersReply? reply, NodeOptions options) =>
         reply is MembersReply.Done or MembersReply.Rejected { ByNode: true }
@@ -180,8 +189,8 @@ internal static partial class ClusterJoin
         var identity = NodeIdentity.Of(optionsOfCluster) with
         {
             Epoch = members.Epoch,
-            // A founding node records its release's state version here, and the new cluster starts with at most that.
-            // This node joins a cluster that an older release may have founded, so it records none.
+            // MadeWith is the state version of a founding node's release, which caps the version that a new cluster
+            // starts with. This node founds nothing, and its cluster may be older than its release, so it records none.
             MadeWith = null,
         };
         if (options.Specified.Cluster && options.Cluster != members.Cluster)

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Host;
 /// <summary>Sets the permissions of the files that this process creates.</summary>
 internal static partial class FileCreation
 {
-    /// <summary>The rights of users who are neither the owner nor of the group.</summary>
+    /// <summary>The permission bits rwx (octal 007) of users who are neither the owner nor in the group.</summary>
     private const uint Others = 7;
 
     /// <summary>
@@ -17,7 +17,8 @@ internal static partial class FileCreation
         if (!OperatingSystem.IsWindows())
         {
             // The umask can be read only by setting it.
-            _ = SetMask(SetMask(Others) | Others);
+            var inherited = SetMask(Others);
+            _ = SetMask(inherited | Others);
         }
     }
 

@@ -3,15 +3,15 @@ using System.Globalization;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// Makes <c>DOTNET_GCHeapHardLimit=0x…</c> work in the packages. Their runtime reads the number only without the prefix
-/// that Microsoft's documentation shows, and ignores it silently otherwise.
+/// Makes a hexadecimal <c>DOTNET_GCHeapHardLimit</c> work in the released program, which is compiled ahead of time. Its
+/// runtime silently ignores a number with the prefix <c>0x</c>, although Microsoft's documentation uses that.
 /// </summary>
 internal static class HeapLimit
 {
     /// <summary>To be called before anything reads the heap's size.</summary>
     public static void Apply()
     {
-        // Only the natively compiled packages have the problem, and they support no dynamic code.
+        // A program without support for dynamic code was compiled ahead of time. Others read the variable correctly.
         if (
             ReadPrefixed(Environment.GetEnvironmentVariable("DOTNET_GCHeapHardLimit")) is { } bytes
             && !System.Runtime.CompilerServices.RuntimeFeature.IsDynamicCodeSupported

@@ -29,7 +29,10 @@ namespace RaftCluster.Node.Host;
 internal sealed partial class NodeHost
 {
     /// <summary>Builds the services that handle requests, and starts listening.</summary>
-    /// <param name="history">The cluster id and the epoch, which session tokens and feed cursors carry.</param>
+    /// <param name="history">
+    /// The cluster id, and the epoch, which counts the cluster's restores and recoveries. Session tokens and feed
+    /// cursors carry both, so that those from before a restore are recognized.
+    /// </param>
     /// <param name="consensus">The consensus layer.</param>
     /// <param name="leases">Tracks the expiry of leases.</param>
     /// <param name="backups">Creates backups.</param>
@@ -61,6 +64,7 @@ internal sealed partial class NodeHost
     {
         connections ??= new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
         var budgets = connections.Budgets;
+        // Freshness tracks how stale this node may be, and the gate holds a read until the node is fresh enough.
         var freshness = new Freshness(time);
         var gate = new ReadGate(consensus, store, freshness);
         var forwarder = new Forwarder(options, time, () => consensus.Status.Members.Select(member => member.Member));
@@ -76,11 +80,12 @@ internal sealed partial class NodeHost
             IsDiskLow = () => space?.Current.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
-        // After a compaction, the hub briefly keeps the dropped history for its readers, unless the disk is low.
+        // After a compaction, the feeds' readers can still read the dropped history briefly, unless the disk is low.
         feeds.Dropped.IsDiskLow = () => space?.GetRecent().IsLow == true;
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
         var sessions = new SessionHistory(history, consensus, store, time, log);
+        // Issuers are the external identity providers whose JWTs the cluster accepts.
         var issuers = new IssuerDirectory(store);
         var issuerKeys = new IssuerKeys(
             consensus,

@@ -9,8 +9,8 @@ namespace RaftCluster.Node.Host;
 internal static partial class StartChecks
 {
     /// <summary>
-    /// Why the membership forbids the start: the node was removed, its state version is too old, the options name other
-    /// members, or there is no node to rebuild from. Null if it may start.
+    /// Why the stored membership forbids the start: the node was removed, its release is too old for the cluster's
+    /// entries, the options name other members, or there is no node to rebuild from. Null if it may start.
     /// </summary>
     public static StartFault? MembershipFault(
         NodeStorage storage,
@@ -74,8 +74,8 @@ internal static partial class StartChecks
 
     private static StartFault? CheckNotRemoved(NodeStorage storage, NodeOptions options, DataFolder folder)
     {
-        // A node that is being rebuilt, or began with an empty folder, replays old entries. It may be at an old
-        // removal, after which it was added again. If it really is removed, the others will report that.
+        // A node that is being rebuilt, or began with an empty folder, replays old entries. Its members may be those of
+        // a time when it was removed, before it was added again. If it really is removed, the others will report that.
         var isCatchingUp = IsBeingRebuilt(storage) || storage.IsNew;
         var committed = storage.Committed;
         if (isCatchingUp || committed.Configuration.Find(options.Node) is not null)
@@ -118,7 +118,8 @@ internal static partial class StartChecks
             return null;
         }
 
-        // A recovery starts a later epoch with one member. It has dropped the others on purpose, so they are an error.
+        // The command 'recover' makes one surviving node a cluster of its own, and raises the epoch, which is 1 at
+        // first. It has dropped the other members on purpose, so naming them is an error.
         var wasRecoveredAlone = folder.Identity.Epoch > 1 && newest.Members.Length == 1 && !IsBeingRebuilt(storage);
         if (wasRecoveredAlone)
         {

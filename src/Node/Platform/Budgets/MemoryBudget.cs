@@ -3,15 +3,17 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Platform.Budgets;
 
 /// <summary>
-/// Limits the bytes or open files that requests may reserve, so that clients can't exhaust the node. Budgets form a
-/// tree: a root and its pools. A pool always has its guaranteed share, and borrows the rest from what the root has not
-/// promised to any pool. Thread-safe.
+/// Limits the bytes or open files that requests may reserve, so that clients can't exhaust the node. A request opens a
+/// <see cref="Reservation"/>, resizes it before it allocates, and disposes it afterwards. Thread-safe.
 /// </summary>
 /// <remarks>
-/// An owner is the caller that a reservation is charged to. An owner gets more only if it then holds no more than
-/// remains available, which is called its share. So of a pool of 100 MiB, one owner gets at most 50, a second one 25,
-/// and something is left for the next. Likewise, large reservations must leave a quarter of a pool's guarantee to small
-/// ones. A caller opens a <see cref="Reservation"/>, resizes it before it allocates, and disposes it afterwards.
+/// A budget is either a root, or one of a root's pools. A reservation may grow only if three rules allow it:
+/// 1. The pool has room. It always has its guaranteed amount, and borrows the rest from what the root has not promised
+/// to any pool.
+/// 2. Its owner, the caller that it is charged to, stays within its share: it may hold no more than then remains
+/// available. So of 100 MiB, one owner gets at most 50, a second one 25, and something is left for the next.
+/// 3. If it is large, it leaves a quarter of the pool's guarantee free for small reservations.
+/// <see cref="Admission"/> names the exceptions from these rules.
 /// </remarks>
 internal sealed class MemoryBudget
 {
@@ -133,10 +135,10 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>
-    /// The largest reservation that an owner gets from an empty tree without overdrawing it. It must leave the reserve
-    /// for small ones, and stay within the owner's share: a half, an eighth or all (see <see cref="WeightOf"/>).
+    /// The largest reservation that an owner gets while nothing else is reserved. It must leave the reserve for small
+    /// ones, and stay within the owner's share: a half, an eighth or all of the pool.
     /// </summary>
-    public long LargestFor(string? owner) => Math.Min(Limit - SmallReserve, Limit / (1 + WeightOf(owner)));
+    public long LargestFor(string? owner) => Math.Min(Limit - SmallReserve, Limit / (1 + HeadroomFactorOf(owner)));
 
     /// <summary>Creates an empty reservation, which can grow.</summary>
     /// <param name="owner">Whose share it counts against; null for no limit but the pool's.</param>
@@ -220,7 +222,7 @@ internal sealed class MemoryBudget
     /// How many times its own reservations an owner must leave available. With 1 it gets at most half of a pool, with 7
     /// an eighth, and with 0 all of it.
     /// </summary>
-    private static int WeightOf(string? owner) =>
+    private static int HeadroomFactorOf(string? owner) =>
         owner switch
         {
             null => 0,
@@ -240,26 +242,26 @@ internal sealed class MemoryBudget
         // What would stay available after the growth; negative if it would overdraw the pool.
         var remaining = Available - (amount - current);
 
-        // OrAlone is for one row or event, which can't be split. It "may go alone": exceed its owner's share and even
-        // the pool, as long as no other reservation competes. Callers without a token never may.
-        var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
-        if (owner is not null && ExceedsShare(owner, current, amount, remaining, mayGoAlone))
+        // OrAlone is for one row or event, which can't be split. If nothing competes with it, it may exceed its owner's
+        // share and even the pool. Callers without a token never get that exception.
+        var mayExceedIfAlone = admission == Admission.OrAlone && owner != Anonymous;
+        if (owner is not null && ExceedsShare(owner, current, amount, remaining, mayExceedIfAlone))
         {
             return Verdict.ExceedsShare;
         }
 
-        // A large reservation must leave the reserve for small ones. One that may go alone can overdraw a pool that has
-        // no other large one.
+        // A large reservation must leave the reserve for small ones. It counts as alone in the pool if all others
+        // together fit in that reserve.
         var fits = remaining >= (amount > MaxSmallSize ? SmallReserve : 0);
         var othersUseLittle = _used - current <= SmallReserve;
-        return fits || (mayGoAlone && othersUseLittle) ? Verdict.Fits : Verdict.ExceedsPool;
+        return fits || (mayExceedIfAlone && othersUseLittle) ? Verdict.Fits : Verdict.ExceedsPool;
     }
 
     // Whether an owner would hold too much, compared with what remains available after its reservation has grown.
-    private bool ExceedsShare(string owner, long current, long amount, long remaining, bool mayGoAlone)
+    private bool ExceedsShare(string owner, long current, long amount, long remaining, bool mayExceedIfAlone)
     {
         var inOtherReservations = _owners.GetValueOrDefault(owner) - current;
-        if (inOtherReservations == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize))
+        if (inOtherReservations == 0 && (mayExceedIfAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize))
         {
             // An owner's only reservation is exempt if it may go alone, counts files, or is small.
             return false;
@@ -271,7 +273,7 @@ internal sealed class MemoryBudget
             return false;
         }
 
-        return (inOtherReservations + amount) * WeightOf(owner) > remaining;
+        return (inOtherReservations + amount) * HeadroomFactorOf(owner) > remaining;
     }
 
     private void Set(Reservation reservation, long amount)

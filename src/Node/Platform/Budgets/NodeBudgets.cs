@@ -19,8 +19,8 @@ internal sealed class NodeBudgets
     private const int MinCrowdThreshold = 16;
 
     /// <summary>
-    /// The root is divided into this many parts. Fewer than half of them are guaranteed to pools, and any pool may
-    /// borrow from the rest.
+    /// Guarantees are given in 128ths of the root. They add up to less than half of it, and any pool may borrow from
+    /// the rest.
     /// </summary>
     private const int Parts = 128;
 
@@ -41,14 +41,14 @@ internal sealed class NodeBudgets
         Connections = Pool("connections", parts: 8, heap / 8);
         BusyConnections = Pool("busy-connections", parts: 0, heap / 16);
         Handshakes = Pool("tls-handshakes", parts: 2, heap / 8);
-        UnreadInput = PoolForLoneCaller("unread-input", parts: 2, heap / 16);
-        Requests = PoolForLoneCaller("requests", parts: 4, heap / 6);
-        Streams = PoolForLoneCaller("streams", parts: 6, heap / 4);
-        Watches = PoolForLoneCaller("watches", parts: 2, heap / 8);
-        Bodies = PoolForLoneCaller("bodies", parts: 8, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
-        Responses = PoolForLoneCaller("responses", parts: 6, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
+        UnreadInput = PoolWithLateShares("unread-input", parts: 2, heap / 16);
+        Requests = PoolWithLateShares("requests", parts: 4, heap / 6);
+        Streams = PoolWithLateShares("streams", parts: 6, heap / 4);
+        Watches = PoolWithLateShares("watches", parts: 2, heap / 8);
+        Bodies = PoolWithLateShares("bodies", parts: 8, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
+        Responses = PoolWithLateShares("responses", parts: 6, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
         WaitingRows = Pool("waiting-rows", parts: 2, eighthOfHeap);
-        FeedEvents = PoolForLoneCaller("feed-events", parts: 2, eighthOfHeap);
+        FeedEvents = PoolWithLateShares("feed-events", parts: 2, eighthOfHeap);
         LeaderlessRecords = Pool("leaderless-records", parts: 2, Math.Min(heap / 8, 512 * MiB));
         ReplicaQueues = Pool("replica-queues", parts: 2, heap / 8);
         SiteTransfers = Pool("site-transfers", parts: 1, heap / 12);
@@ -62,14 +62,15 @@ internal sealed class NodeBudgets
         var outgoing = Math.Max(4, files / 8);
 
         // A new client must always find a socket. An idle connection can be closed for it, but one with a request in
-        // progress can't. Those count in two pools: ClientSockets for long-lived requests, and BusySockets for short
-        // ones. Of 3,200 client connections, for example, each pool is guaranteed 100, and both together may occupy
-        // 3,000. The other 200 remain for new clients.
+        // progress can't. So such connections are limited by two pools: ClientSockets for long-lived requests, and
+        // BusySockets for short ones. The example below has 3,200 client connections. Each pool is guaranteed 100, and
+        // both together may occupy 3,000. The other 200 remain for new clients.
         var guaranteedSockets = clientConnections / 32;
         var occupiableSockets = clientConnections - (2 * guaranteedSockets);
 
-        // Short requests are not counted until the port is crowded. That must be well before sockets or memory run out:
-        // at 100 connections in the example, or earlier if they use a quarter of their guaranteed memory.
+        // Counting takes a lock, so short requests are counted only when the port has more connections than
+        // CrowdThreshold. That must be well before sockets or memory run out: at 100 connections in the example, or
+        // earlier if they use a quarter of their guaranteed memory.
         var connectionsInQuarterOfMemory = Connections.Guaranteed / ConnectionBytes / 4;
         CrowdThreshold = Math.Max(MinCrowdThreshold, Math.Min(guaranteedSockets, connectionsInQuarterOfMemory));
 
@@ -196,8 +197,9 @@ internal sealed class NodeBudgets
         Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum);
 
     /// <summary>
-    /// Like <see cref="Pool"/>, but shares apply only to the last eighth, because a fleet often has a single token.
+    /// Like <see cref="Pool"/>, but one caller is limited to its share only when less than an eighth of the pool is
+    /// left. Many clients often use a single token, and must be able to use most of the pool.
     /// </summary>
-    private MemoryBudget PoolForLoneCaller(string name, int parts, long maximum) =>
+    private MemoryBudget PoolWithLateShares(string name, int parts, long maximum) =>
         Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum, shareWaiverThreshold: maximum / 8);
 }

@@ -22,10 +22,15 @@ internal enum ReceiveStatus
 }
 
 /// <summary>
-/// Receives request bodies within a memory budget, for any protocol. Kestrel's flow control does not bound them: the
-/// window reopens for bytes that were only examined, and every stream of a connection can start a body and leave it
-/// unfinished.
+/// Receives request bodies within a memory budget, for any protocol. Kestrel's flow control does not bound their
+/// memory: it lets the client send more as soon as the node has looked at the bytes, even if they stay buffered. And
+/// every stream of a connection can start a body and leave it unfinished.
 /// </summary>
+/// <remarks>
+/// Two pools count the bytes of an HTTP/2 body in turn. On arrival they count as the connection's unread input, and the
+/// connection stops receiving while that pool is full. Once a request has reserved them from the pool of bodies here,
+/// it calls <see cref="ReportRead"/>, which takes them out of the first pool.
+/// </remarks>
 /// <param name="pool">The budget.</param>
 /// <param name="maxStall">How long a client may send nothing in the middle of a body.</param>
 internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
@@ -105,13 +110,17 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
     /// <summary>Waits for the memory of a body that was just rejected by the budget.</summary>
     /// <remarks>
-    /// It waits with an empty reservation, or requests could wait for each other. Meanwhile the pool of unread input
-    /// must cover what the reservation did, and what HTTP/2 goes on delivering. Otherwise those bytes would stop the
-    /// whole connection, with its renewals and pings.
+    /// It gives up its reservation while it waits, or two requests could wait for each other's memory. But its bytes
+    /// stay buffered, and HTTP/2 may deliver another <see cref="StreamWindow"/> of them. So it reserves all those from
+    /// the pool of unread input first. Without that they could fill the connection's allowance, and stop its other
+    /// streams too, such as lease renewals.
     /// </remarks>
     /// <param name="memory">Its reservation.</param>
     /// <param name="charge">The amount to wait for.</param>
-    /// <param name="body">How many bytes of the request precede the body, how many it has, and how many came.</param>
+    /// <param name="body">
+    /// The body's offset in the request, which is 0 except for later messages of a gRPC stream; its full length; and
+    /// how many of its bytes have been received.
+    /// </param>
     /// <param name="timeout">How long it may wait.</param>
     /// <param name="stop">Ends the wait.</param>
     /// <returns>False if it can't wait, or got no memory in time.</returns>
@@ -125,9 +134,10 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     )
     {
         var connection = http.Features.Get<TrackedConnection>();
-        var held = connection?.Unread is null ? memory.Amount : Math.Min(body.Length, body.Received + StreamWindow);
-        using var unread = connection?.Input is { } input ? input.Pool.Open(input.Owner) : null;
-        if (held > 0 && unread?.TryResize(held) != true)
+        var isHttp1 = connection?.Unread is null;
+        var bufferedBytes = isHttp1 ? memory.Amount : Math.Min(body.Length, body.Received + StreamWindow);
+        using var whileWaiting = connection?.Input is { } input ? input.Pool.Open(input.Owner) : null;
+        if (bufferedBytes > 0 && whileWaiting?.TryResize(bufferedBytes) != true)
         {
             return false;
         }
@@ -180,16 +190,18 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
                 if (length > UnchargedBytes)
                 {
-                    // A slow upload holds only what has arrived. Its copies are made when it is complete.
+                    // Reserve only what has arrived, so that a slow upload holds little. The copies that are built from
+                    // the body are added when it is complete.
                     var charge = read.IsCompleted ? ChargeOf(length, isJson) : length;
                     memory ??= Open(http, owner);
 
                     // OrAlone lets a single body exceed the budget, so this fails only because of other requests.
                     if (charge > memory.Amount && !memory.TryResize(charge, Admission.OrAlone))
                     {
+                        // Stop the timer, because the client is not to blame for this wait.
                         stallTimer?.Change(Timeout.Infinite, Timeout.Infinite);
 
-                        // Wait for all that was announced, or many bodies could each get a part, and none complete.
+                        // Wait for the whole Content-Length, or many bodies could each get a part, and none complete.
                         var announced = read.IsCompleted ? length : http.Request.ContentLength;
                         charge = Math.Max(charge, Math.Min(announced ?? 0, maxLength));
                         var body = (Offset: 0L, Length: announced ?? (length + StreamWindow), Received: length);

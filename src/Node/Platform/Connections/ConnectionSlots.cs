@@ -5,11 +5,16 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Platform.Connections;
 
 /// <summary>
-/// Limits the connections of one port to a number of slots. When all slots are taken, it closes connections that never
-/// sent a request, and then those that have been idle the longest. Busy connections are never closed; if all are busy,
-/// new ones are rejected. The newest unused connections are closed last, so that new connections do not evict each
-/// other before their first request is read.
+/// Limits the connections of one port to a number of slots. When all slots are taken, it closes idle connections for a
+/// new one. Busy connections are never closed; if all are busy, the new one is rejected.
 /// </summary>
+/// <remarks>
+/// Idle connections are closed in this order:
+/// 1. Those that never sent a request, except for the newest ones (an eighth of the slots). Otherwise new connections
+/// would evict each other before their first request is read.
+/// 2. Those that were used, and have been idle for a second, the longest idle first.
+/// 3. The newest unused ones, once they are a second old.
+/// </remarks>
 /// <param name="max">The number of slots.</param>
 /// <param name="log">Gets a warning when all slots are taken.</param>
 internal sealed partial class ConnectionSlots(string port, int max, TimeProvider time, ILogger log)
@@ -127,7 +132,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             Volatile.Write(ref _slotFreed, slotFreed);
             if (TryReserve(memory))
             {
-                // A connection has left before it could see the signal.
+                // A connection has left just before the signal was published, and so has not set it.
                 return true;
             }
 
@@ -182,8 +187,8 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     private bool IsLongIdle(TrackedConnection idle) => time.GetElapsedTime(idle.IdleSince) >= _minIdleTime;
 
     /// <summary>
-    /// Keeps a small share of the slots closing, and at least one. Several are closed at a time, because finding them
-    /// takes longer than closing them.
+    /// Closes the first candidates, until 1/64 of the slots, plus one, are closing. Several are closed at a time,
+    /// because finding them takes longer than closing them.
     /// </summary>
     private void CloseFirstFew(IEnumerable<TrackedConnection> candidates)
     {

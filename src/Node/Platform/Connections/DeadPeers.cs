@@ -5,17 +5,20 @@ using Microsoft.AspNetCore.Http.Features;
 namespace RaftCluster.Node.Platform.Connections;
 
 /// <summary>
-/// Has the system close a connection whose client is gone without a word, as after a change of network. By default, TCP
-/// retransmits for a quarter of an hour.
+/// Makes the kernel close a connection whose client has vanished, as after a change of network. By default TCP would
+/// retransmit for a quarter of an hour, and the client's open requests would count against its limit for that long.
 /// </summary>
 internal static class DeadPeers
 {
-    /// <summary>Linux's <c>TCP_USER_TIMEOUT</c>.</summary>
+    /// <summary>Linux's <c>TCP_USER_TIMEOUT</c>: how long sent data may stay unacknowledged.</summary>
     private const int UserTimeoutOption = 18;
 
     private const int TimeoutMilliseconds = 30_000;
 
-    /// <summary>Applies to a request's connection. That also closes if its client reads nothing for as long.</summary>
+    /// <summary>
+    /// Turns on TCP keep-alive and a timeout for a request's connection, unless it has keep-alive already. The timeout
+    /// also closes the connection of a live client that reads nothing for that long.
+    /// </summary>
     public static void Detect(IFeatureCollection request)
     {
         try
@@ -28,7 +31,8 @@ internal static class DeadPeers
                 return;
             }
 
-            // Probes cover a connection on which the node has nothing to send.
+            // Keep-alive probes cover a connection on which the node has nothing to send: the first after 20 s of
+            // silence, and then one every 5 s, until three are unanswered.
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, optionValue: true);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 20);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 5);

@@ -65,7 +65,10 @@ internal sealed class TrackedConnection(
     /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
     public bool LacksRequestMemory => ShortRequests > _requestMemory.Count;
 
-    /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
+    /// <summary>
+    /// Whether its short requests must be charged to a caller, and are not yet. They must be while the port is crowded,
+    /// which means that it has more connections than its threshold.
+    /// </summary>
     public bool LacksOwner => portSlots.Taken > portSlots.CrowdThreshold && !Charges.CoversShortRequests;
 
     private int ShortRequests => Volatile.Read(ref _activeRequests) - Charges.Streams;

@@ -6,6 +6,11 @@ namespace RaftCluster.Node.Platform.Connections;
 /// Reserves memory for the bytes that Kestrel has buffered on one HTTP/2 connection and that no request has read yet.
 /// Flow control lets each connection send megabytes of them. Thread-safe.
 /// </summary>
+/// <remarks>
+/// Two sides report here, concurrently. The connection's reader adds each frame (<see cref="AddHeaders"/>,
+/// <see cref="AddBody"/>), and pauses until <see cref="Reserve"/> succeeds. The requests subtract what they have read
+/// (<see cref="SetRead"/>), and the rest when they end (<see cref="Remove"/>). A stream is one request.
+/// </remarks>
 /// <param name="memory">The connection's reservation.</param>
 internal sealed class UnreadBytes(Reservation memory)
 {
@@ -18,10 +23,13 @@ internal sealed class UnreadBytes(Reservation memory)
     // The counts of each open request, by its HTTP/2 stream id. It is also the lock.
     private readonly Dictionary<int, Counts> _streams = [];
 
-    // The requests that ended before their headers were counted. Kestrel starts the requests in a block of input before
-    // it reports that block as consumed, so this holds at most those of one block.
+    // The requests that ended before their headers were counted, so that AddHeaders must not count them afterwards.
+    // That can happen because frames are counted only after Kestrel has consumed them, and so has started their
+    // requests. The set holds at most the requests of one block of input.
     private readonly HashSet<int> _endedEarly = [];
+    // The sum of Unread over all open requests.
     private long _total;
+    // What the paused reader waits for; null while it is not paused.
     private TaskCompletionSource? _bytesRead;
 
     /// <summary>Whether the connection has enough reserved, so that it may receive more.</summary>
@@ -43,6 +51,7 @@ internal sealed class UnreadBytes(Reservation memory)
     {
         lock (_streams)
         {
+            // Count them for an open request, or for a new one that has not ended already.
             if (_streams.TryGetValue(stream, out var counts) || (isNew && !_endedEarly.Remove(stream)))
             {
                 Set(stream, counts, counts with { Headers = counts.Headers + bytes });
