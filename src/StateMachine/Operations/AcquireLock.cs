@@ -9,6 +9,10 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>Acquires a lock, or joins its queue.</summary>
+    /// <remarks>
+    /// Each grant has a fence: a number that is higher than those of all earlier grants. The holder sends it with its
+    /// writes, so that a former holder's late write can be rejected.
+    /// </remarks>
     /// <param name="Name">The lock's name: 1 to 1,024 bytes of UTF-8.</param>
     /// <param name="Owner">
     /// The requester's name. Repeating the request returns that owner's existing grant or queue position.
@@ -46,7 +50,7 @@ public abstract partial record Operation
                 reader.ReadLockName(),
                 reader.ReadOwner(),
                 reader.ReadTtl(),
-                (flags & QueueFlag) != 0,
+                Queue: (flags & QueueFlag) != 0,
                 (flags & HasGuardsFlag) != 0 ? ReadGuards(ref reader) : default
             );
         }

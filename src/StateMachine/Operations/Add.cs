@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
 
@@ -45,7 +46,7 @@ public abstract partial record Operation
         ReadOnlyMemory<byte> Missing = default
     ) : Operation(Table)
     {
-        // The flags of the encoded form. Two bits among them hold Hides.
+        // The flags of the encoded form. The bits with the values 8 and 16 hold Hides.
         private const int HasColumnFlag = 1;
         private const int MustExistFlag = 2;
         private const int HasMissingFlag = 4;
@@ -189,19 +190,7 @@ public abstract partial record Operation
                 return null;
             }
 
-            // Choose the number to add to: the stored member, or else Missing. A visible null and a new row start at 0.
-            var isPresent = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
-            ReadOnlySpan<byte> number = "0"u8;
-            if (isPresent && member.ValueKind != JsonValueKind.Null)
-            {
-                number = System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member);
-            }
-            else if (!isPresent && row is not null && !Missing.IsEmpty)
-            {
-                // The row is older than the column, so start from the value that readers see.
-                number = Missing.Span;
-            }
-
+            var number = StartingNumber(json.RootElement, column, isNewRow: row is null);
             if (Sum(rows, number, $"column {column} is no number") is not { } sum)
             {
                 return null;
@@ -227,6 +216,18 @@ public abstract partial record Operation
             return Patch.Merge(rows, Table, row, patch.WrittenMemory, keepNulls: false) is { } version
                 ? new OperationResult.Added(sum, version)
                 : null;
+        }
+
+        /// <summary>The number to add to, as JSON: what a reader sees in the column, or 0 for null.</summary>
+        private ReadOnlySpan<byte> StartingNumber(JsonElement row, string column, bool isNewRow)
+        {
+            if (row.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind))
+            {
+                return member.ValueKind == JsonValueKind.Null ? "0"u8 : JsonMarshal.GetRawUtf8Value(member);
+            }
+
+            // An existing row without the member is older than the column, and readers see Missing in it.
+            return isNewRow || Missing.IsEmpty ? "0"u8 : Missing.Span;
         }
 
         private bool IsHidden(JsonValueKind kind) =>

@@ -8,7 +8,9 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Creates an index, unless it exists, or builds a failed one again. Its result says whether the name is new.
+    /// Creates or drops a secondary index. Repeating a definition changes nothing, unless the index's build has failed:
+    /// then it starts again. The result of a drop is <c>Deleted</c>. That of a definition reuses <c>Merged</c>, which
+    /// here says whether the name is new.
     /// </summary>
     /// <param name="Table">The table of the rows.</param>
     /// <param name="Name">The index's name, which has the limits of a table's.</param>
@@ -62,12 +64,7 @@ public abstract partial record Operation
             var existing = indexes.FirstOrDefault(index => index.Name == Name);
             if (Columns.IsEmpty)
             {
-                if (existing is not null)
-                {
-                    TableIndex.Store(rows, Table, indexes.Remove(existing));
-                }
-
-                return new OperationResult.Deleted(Existed: existing is not null);
+                return Drop(rows, indexes, existing);
             }
 
             if (existing is { State: not IndexState.Failed })
@@ -80,13 +77,15 @@ public abstract partial record Operation
                     );
             }
 
-            var error =
-                existing is null && indexes.Length >= TableIndex.MaxPerTable
-                    ? $"a table may have {TableIndex.MaxPerTable} indexes"
-                    : Create(rows);
-            return error is null
-                ? new OperationResult.Merged(Changed: existing is null)
-                : context.Fail(FailureKind.IndexConflict, error);
+            var isNewName = existing is null;
+            if (isNewName && indexes.Length >= TableIndex.MaxPerTable)
+            {
+                return context.Fail(FailureKind.IndexConflict, $"a table may have {TableIndex.MaxPerTable} indexes");
+            }
+
+            return Create(rows) is { } error
+                ? context.Fail(FailureKind.IndexConflict, error)
+                : new OperationResult.Merged(Changed: isNewName);
         }
 
         private protected override string Details() =>
@@ -100,6 +99,17 @@ public abstract partial record Operation
             json.WriteBoolean("unique", IsUnique);
         }
 
+        private OperationResult.Deleted Drop(Overlay rows, ImmutableArray<TableIndex> indexes, TableIndex? existing)
+        {
+            if (existing is not null)
+            {
+                TableIndex.Store(rows, Table, indexes.Remove(existing));
+            }
+
+            return new OperationResult.Deleted(Existed: existing is not null);
+        }
+
+        /// <summary>Stores the new index. Returns why the table or the columns allow none; null on success.</summary>
         private string? Create(Overlay rows)
         {
             if (rows.Find(SystemTables.Tables, Encoding.UTF8.GetBytes(Table)) is not { Value: var definition })
@@ -113,18 +123,15 @@ public abstract partial record Operation
                 return error;
             }
 
-            // A table that one step covers needs no wait for the leader's builder.
-            var index = new TableIndex(rows.Revision, Name, columns, IsUnique);
+            // The leader builds an index in the background, in steps (StepIndex). For a table that is small enough for
+            // a single step, run that step right now, so that the index is ready at once.
+            var index = new TableIndex(Id: rows.Revision, Name, columns, IsUnique);
             if (rows.StoredSizeOf(Table) is { Rows: <= StepIndex.MaxKeys, Bytes: <= StepIndex.MaxBytes } size)
             {
                 var all = rows.Scan(Table, KeyRange.All, withValues: false).Take((int)size.Rows);
-                index = new StepIndex(
-                    Table,
-                    index.Id,
-                    StaleAt: 0,
-                    [.. all.Select(static row => row.Key)],
-                    IsLast: true
-                ).Build(rows, index);
+                ImmutableArray<ReadOnlyMemory<byte>> keys = [.. all.Select(static row => row.Key)];
+                var onlyStep = new StepIndex(Table, index.Id, StaleAt: 0, keys, IsLast: true);
+                index = onlyStep.Build(rows, index);
             }
 
             index.Store(rows, Table);

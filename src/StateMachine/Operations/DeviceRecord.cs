@@ -5,10 +5,14 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>A row of <see cref="SystemTables.Devices"/>: the outcome of a device's last upload.</summary>
-/// <param name="Hash">The hash of its bytes.</param>
-/// <param name="Rejected">Its writes that were rejected.</param>
-/// <param name="Token">The token whose quota it counts against; null for none.</param>
+/// <summary>
+/// A row of <see cref="SystemTables.Devices"/>: the outcome of the last upload of a device, which is a program that
+/// writes offline. If the device retries that upload, it gets this outcome, and nothing is applied again.
+/// </summary>
+/// <param name="Number">The upload's number. A device counts its uploads from 1.</param>
+/// <param name="Hash">The hash of the upload's bytes.</param>
+/// <param name="Rejected">The upload's writes that were rejected.</param>
+/// <param name="Token">The name of the access token whose quota this row counts against; null for none.</param>
 internal sealed record DeviceRecord(
     long Number,
     Hash128 Hash,

@@ -7,9 +7,10 @@ public abstract partial record Operation
 {
     /// <summary>
     /// Applies transactions from another site, each in its own revision. It must be the first operation of its
-    /// transaction.
+    /// transaction. A list of changes that is too long for one log entry is staged: earlier entries store its chunks as
+    /// rows, and this operation brings the last chunk, and applies the whole list.
     /// </summary>
-    /// <param name="Sender">The site's id; 0 for this cluster's own housekeeping.</param>
+    /// <param name="Sender">The site's id; 0 for this cluster's own housekeeping, such as removing tombstones.</param>
     /// <param name="Changes">
     /// An encoded list of <see cref="Sites.SiteChange"/>, or the last chunk of a staged list.
     /// </param>

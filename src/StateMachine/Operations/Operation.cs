@@ -4,6 +4,7 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// One step of a transaction. Each kind has a file in this folder, with its encoding, evaluation and result.
+/// The leader encodes it into a log entry (<c>Write</c>), and every node decodes and runs it (<c>Evaluate</c>).
 /// </summary>
 /// <param name="Table">The table's name: 1 to 128 bytes of UTF-8; <c>kv</c> is built in.</param>
 public abstract partial record Operation(string Table)
@@ -49,7 +50,8 @@ public abstract partial record Operation(string Table)
     internal abstract OperationResult? Evaluate(in OperationContext context);
 
     /// <summary>
-    /// Finds a lock that guards what it writes and whose fence the writer lacks; null when there is none.
+    /// A lock can guard key prefixes, which only its holder may then write. This returns the name of a lock that guards
+    /// a key which this operation writes, and that the writer does not hold; null when there is none.
     /// </summary>
     internal virtual string? FindGuard(in OperationContext context) => context.FindGuard(Touches());
 

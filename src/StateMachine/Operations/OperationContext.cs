@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Runs the operations of one transaction in order, and checks the guards for each.</summary>
+/// <summary>
+/// Runs the operations of one transaction in order, and checks the guards for each. A guard is a key prefix that only
+/// the holder of a lock may write. A writer shows that it holds the lock by its fence: the number of its grant.
+/// </summary>
 /// <param name="rows">The rows, with the changes of the earlier operations.</param>
 /// <param name="guards">The guards of all locks.</param>
 /// <param name="fences">The locks that the writer holds.</param>
@@ -28,7 +31,7 @@ internal readonly ref struct OperationContext(
 
     public SharedTables Shared => shared;
 
-    /// <summary>The indexes, for an operation that must know of a violation before its transaction ends.</summary>
+    /// <summary>The secondary indexes, for an operation that checks unique values itself, as an upload does.</summary>
     public IndexedTables? Indexed { get; init; }
 
     /// <summary>

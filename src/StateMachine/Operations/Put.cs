@@ -14,7 +14,7 @@ public abstract partial record Operation
     /// <param name="Lease">The lease whose end removes the row; default for none.</param>
     /// <param name="KeyIsRevision">
     /// Whether the key is generated: this transaction's revision as 19 digits, so that keys sort in creation order. Two
-    /// such puts into one table in one transaction write the same row. After a restore, an offset is added.
+    /// such puts into one table in one transaction write the same row. A restored cluster adds an offset to the number.
     /// </param>
     public sealed record Put(
         string Table,

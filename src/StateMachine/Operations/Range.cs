@@ -67,9 +67,9 @@ public abstract partial record Operation
                 start,
                 end,
                 (int)limit,
-                (flags & KeysOnlyFlag) != 0,
-                (flags & CountOnlyFlag) != 0,
-                (flags & DescendingFlag) != 0
+                KeysOnly: (flags & KeysOnlyFlag) != 0,
+                CountOnly: (flags & CountOnlyFlag) != 0,
+                Descending: (flags & DescendingFlag) != 0
             );
         }
 

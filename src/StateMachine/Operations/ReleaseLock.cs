@@ -9,7 +9,7 @@ public abstract partial record Operation
 {
     /// <summary>Releases a lock, ends the holder's lease, and grants the lock to the first waiter.</summary>
     /// <param name="Owner">The owner that must hold the lock; null to skip this check.</param>
-    /// <param name="Fence">The fence that the holder must have; 0 to skip this check.</param>
+    /// <param name="Fence">The number of the grant that the holder must have; 0 to skip this check.</param>
     /// <param name="Force">Whether to release the lock regardless of its holder.</param>
     /// <param name="DropGuard">Whether to drop the lock's guards, so that anyone may write those keys.</param>
     public sealed record ReleaseLock(string Name, string? Owner, long Fence, bool Force, bool DropGuard)

@@ -4,7 +4,10 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Writes an existing row again, keeping its value or its lease, as etcd's put can.</summary>
+    /// <summary>
+    /// A put that keeps the row's value or its lease, and fails if there is no row. It serves etcd's put, which has
+    /// these options, and requests that only give a row a new TTL or a new revision.
+    /// </summary>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The new value; null to keep the one that the row has.</param>
     /// <param name="Lease">The new lease, or 0 for none; null to keep the current lease.</param>
@@ -17,7 +20,7 @@ public abstract partial record Operation
         private const int HasTtlFlag = 4;
         private const int FlagCount = 3;
 
-        /// <summary>The time of a new lease for the row, with a <see cref="Lease"/> of 0; otherwise 0.</summary>
+        /// <summary>If above 0, the row gets a new lease with this TTL. <see cref="Lease"/> must then be 0.</summary>
         public long TtlMs { get; init; }
 
         internal override OperationKind Kind => OperationKind.Rewrite;
@@ -70,16 +73,16 @@ public abstract partial record Operation
             }
         }
 
-        internal override OperationResult? Evaluate(in OperationContext context) =>
-            context.Rows.Find(Table, Key.Span) is { } row
-                ? new Put(
-                    Table,
-                    Key,
-                    Value ?? row.Value,
-                    row.ContentType,
-                    new LeaseChoice(Lease ?? row.Lease, TtlMs)
-                ).Evaluate(context)
-                : context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            if (context.Rows.Find(Table, Key.Span) is not { } row)
+            {
+                return context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
+            }
+
+            var lease = new LeaseChoice(Lease ?? row.Lease, TtlMs);
+            return new Put(Table, Key, Value ?? row.Value, row.ContentType, lease).Evaluate(context);
+        }
 
         private protected override string Details() => FormatRow(Key);
 

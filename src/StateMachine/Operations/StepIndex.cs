@@ -7,13 +7,21 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// One step of the build of an index, or of the sweep of its stale entries. The leader has found the keys, so that
-    /// applying the step scans nothing. A row that was written since then got its entry from that write.
+    /// One step of the background work on a secondary index, which the leader's <c>IndexBuilder</c> proposes. An index
+    /// has an entry for each row: its key has the row's indexed values, and its value is the row's key.
     /// </summary>
+    /// <remarks>
+    /// A <i>build</i> adds the entries of the rows that existed before the index. A <i>sweep</i> removes the stale
+    /// entries that a large range delete has left behind. The leader has found the keys, so that applying a step scans
+    /// nothing. It misses no row that is written meanwhile, because every write updates the index itself.
+    /// </remarks>
     /// <param name="Table">The table of the rows.</param>
     /// <param name="Index">The index's id.</param>
-    /// <param name="StaleAt">0 for a build. For a sweep, <see cref="TableIndex.StaleAt"/> when it began.</param>
-    /// <param name="Keys">The next rows in order; or entries that seemed stale.</param>
+    /// <param name="StaleAt">
+    /// 0 for a build. For a sweep, the revision of the last range delete before it began
+    /// (<see cref="TableIndex.StaleAt"/>).
+    /// </param>
+    /// <param name="Keys">For a build, the next rows in key order. For a sweep, entries that seemed stale.</param>
     /// <param name="IsLast">Whether the leader has reached the end.</param>
     public sealed record StepIndex(
         string Table,
@@ -23,19 +31,21 @@ public abstract partial record Operation
         bool IsLast
     ) : Operation(Table)
     {
-        /// <summary>The most rows of one step, for which all other writes wait.</summary>
+        /// <summary>The most keys in one step. All other writes wait while a step is applied.</summary>
         public const int MaxKeys = 500;
 
         /// <summary>A step ends with the row that brings it to this many bytes.</summary>
         public const int MaxBytes = 1 << 20;
 
+        private bool IsBuild => StaleAt == 0;
+
         internal override OperationKind Kind => OperationKind.StepIndex;
 
-        internal override string Label => StaleAt == 0 ? "build-index" : "sweep-index";
+        internal override string Label => IsBuild ? "build-index" : "sweep-index";
 
         internal override byte Format => EntryFormats.OfIndexes;
 
-        internal override bool Grows => StaleAt == 0;
+        internal override bool Grows => IsBuild;
 
         /// <summary>No keys are checked, because no row changes.</summary>
         public override TouchedKeys[] Touches() => [];
@@ -67,25 +77,31 @@ public abstract partial record Operation
             writer.Flag(IsLast);
         }
 
+        /// <summary>Runs the step. Its result reuses <c>Merged</c>, which only says whether it was needed.</summary>
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
             switch (TableIndex.Of(rows, Table).FirstOrDefault(index => index.Id == Index))
             {
-                case { State: IndexState.Building } index when StaleAt == 0:
+                case { State: IndexState.Building } index when IsBuild:
                     Build(rows, index).Store(rows, Table);
                     return new OperationResult.Merged(Changed: true);
                 case { StaleAt: > 0 } index when StaleAt > 0:
                     Sweep(rows, index);
                     return new OperationResult.Merged(Changed: true);
                 default:
+                    // The index was dropped, has failed, or needs no such step any more.
                     return new OperationResult.Merged(Changed: false);
             }
         }
 
-        /// <summary>Adds the entries of the rows, and returns the index as it is then.</summary>
+        /// <summary>
+        /// Adds the entries of the rows. Returns the index with its new progress, for the caller to store, or as failed
+        /// if it is unique and two rows have the same values.
+        /// </summary>
         internal TableIndex Build(Overlay rows, TableIndex index)
         {
+            // The new entries, each with the key of its row.
             var entries = new OrderedDictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(KeysByBytes.Instance);
             foreach (var key in Keys)
             {
@@ -94,38 +110,41 @@ public abstract partial record Operation
                     continue;
                 }
 
+                // In a unique index, rows with the same values have the same entry. The holder is the key of the row
+                // that has it already, from this step or in the index. If there is none, it is this row's key.
                 if (!entries.TryGetValue(entry, out var holder))
                 {
                     holder = index.IsUnique ? rows.Find(index.Entries, entry)?.Value ?? key : key;
                 }
 
-                if (!holder.Span.SequenceEqual(key.Span) && index.IsEntryOf(entry, rows.Find(Table, holder.Span)))
+                // A stored entry may be stale, so check that the other row still has those values.
+                var isHeldByOtherRow = !holder.Span.SequenceEqual(key.Span);
+                if (isHeldByOtherRow && index.IsEntryOf(entry, rows.Find(Table, holder.Span)))
                 {
-                    return index.Fail("two rows have the same values") with
-                    {
-                        Duplicates = [holder.ToArray(), key.ToArray()],
-                    };
+                    var failed = index.Fail("two rows have the same values");
+                    return failed with { Duplicates = [holder.ToArray(), key.ToArray()] };
                 }
 
                 entries[entry] = key;
             }
 
-            // Only now, because an index that fails in the revision that creates it must leave nothing.
+            // Store the entries only after all rows have passed. DefineIndex runs this step in the revision that
+            // creates the index, and an index that fails there must leave no entry behind.
             foreach (var (entry, key) in entries)
             {
                 rows.Put(index.Entries, entry.Span, contentType: null, key);
             }
 
-            return IsLast
-                ? index with
-                {
-                    State = IndexState.Ready,
-                    Next = default,
-                }
-                : index with
-                {
-                    Next = Keys.IsEmpty ? index.Next : (byte[])[.. Keys[^1].Span, 0],
-                };
+            if (IsLast)
+            {
+                return index with { State = IndexState.Ready, Next = default };
+            }
+
+            // The next step starts just after the last key: at that key with a zero byte appended.
+            return index with
+            {
+                Next = Keys.IsEmpty ? index.Next : (byte[])[.. Keys[^1].Span, 0],
+            };
         }
 
         private protected override string Details() => $"{BytesText.Format(Table)} {Index} by {Keys.Length} keys";
@@ -137,6 +156,7 @@ public abstract partial record Operation
             json.WriteNumber("keys", Keys.Length);
         }
 
+        /// <summary>Deletes those of the entries whose rows are gone, or have other values by now.</summary>
         private void Sweep(Overlay rows, TableIndex index)
         {
             foreach (var key in Keys)
@@ -150,7 +170,8 @@ public abstract partial record Operation
                 }
             }
 
-            // A later clear may have left entries that this sweep had passed, and needs one of its own.
+            // The index is clean only if no further range was deleted during this sweep. Otherwise there may be stale
+            // entries in the part that it had passed already, so StaleAt stays set, and another sweep follows.
             if (IsLast && index.StaleAt == StaleAt)
             {
                 (index with { StaleAt = 0 }).Store(rows, Table);

@@ -12,6 +12,11 @@ public abstract partial record Operation
     /// Merges a device's writes into the rows, each write atomically. The device's last outcome is stored until the
     /// device is forgotten, so an upload is applied only once, however late it is retried.
     /// </summary>
+    /// <remarks>
+    /// A device is a program that changes a local copy of the rows while it is offline. For each changed row it sends
+    /// the value that it had seen (<c>Base</c>) and its new value, and a three-way merge applies the difference to the
+    /// stored row. If one row of a write can't be merged, that write is rejected, and the other writes go on.
+    /// </remarks>
     /// <param name="Sender">
     /// The device, with this upload's number and a hash of its content; null if no outcome is to be stored.
     /// </param>
@@ -64,6 +69,8 @@ public abstract partial record Operation
             }
 
             var rejections = Rejected.ToList();
+
+            // Checks the unique indexes for each write; null if no table has an index.
             var unique = context.Indexed is { Any: true } indexed ? new UniqueCheck(context.Rows, indexed) : null;
             for (var at = 0; at < Writes.Length; at++)
             {
@@ -152,8 +159,8 @@ public abstract partial record Operation
                 && LocalWrites.Reject(context.Rows, context.Shared, shared, key) is var (kind, reason)
             )
             {
-                // A device never repeats a rejected write. This reason passes by itself, so the whole upload fails
-                // instead, and the device sends it again.
+                // A device never repeats a rejected write. But TooManyOrigins is temporary: it ends when this site has
+                // caught up with the others. So fail the whole upload instead, which the device will send again.
                 if (kind == FailureKind.TooManyOrigins)
                 {
                     _ = context.Fail(kind, reason);
@@ -171,7 +178,7 @@ public abstract partial record Operation
             var write = Writes[writeIndex];
             var remainingBytes = MaxBytesPerWrite;
             // Nothing is stored until all rows have merged, so that a rejected write leaves no trace.
-            var changes = new List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)>(write.Rows.Length);
+            var changes = new List<MergedChange>(write.Rows.Length);
             for (var at = 0; at < write.Rows.Length; at++)
             {
                 var row = write.Rows[at];
@@ -208,25 +215,37 @@ public abstract partial record Operation
                         }
 
                         remainingBytes -= changed.Value.Length;
-                        // The row stays on its lease; 0 is none.
-                        changes.Add((row, changed.Value, stored?.Lease ?? 0));
+                        changes.Add(new MergedChange(row, changed.Value, Lease: stored?.Lease ?? 0));
                         break;
                 }
             }
 
-            // The check at the transaction's end would fail the whole upload, which its device would repeat for ever.
-            if (unique is not null && unique.Claim(changes.ConvertAll(AsWritten), out var violating) is { } index)
+            if (unique is not null && FindUniqueViolation(unique, writeIndex, changes) is { } violation)
             {
-                var detail = $"another row has the same values in the unique index '{index.Name}'";
-                var row = write.Rows.IndexOf(changes[violating].Row);
-                return new UploadRejection(writeIndex, row, RejectionKind.Malformed, detail, Columns: []);
+                return violation;
             }
 
             Store(context.Rows, changes);
             return null;
         }
 
-        private UniqueCheck.Written AsWritten((UploadRow Row, ReadOnlyMemory<byte> Value, long Lease) change) =>
+        /// <summary>
+        /// Rejects a write that gives two rows the same values in a unique index; null if it does not. The usual check,
+        /// at the transaction's end, would fail the whole upload, which its device would then repeat for ever.
+        /// </summary>
+        private UploadRejection? FindUniqueViolation(UniqueCheck unique, int writeIndex, List<MergedChange> changes)
+        {
+            if (unique.Claim(changes.ConvertAll(AsWritten), out var violating) is not { } index)
+            {
+                return null;
+            }
+
+            var detail = $"another row has the same values in the unique index '{index.Name}'";
+            var row = Writes[writeIndex].Rows.IndexOf(changes[violating].Row);
+            return new UploadRejection(writeIndex, row, RejectionKind.Malformed, detail, Columns: []);
+        }
+
+        private UniqueCheck.Written AsWritten(MergedChange change) =>
             new(Tables[change.Row.Table].Name, change.Row.Key, change.Value);
 
         /// <summary>Why a merged row of this length can't be stored; null if it can.</summary>
@@ -252,7 +271,7 @@ public abstract partial record Operation
         }
 
         /// <summary>Writes the merged rows. An empty value deletes its row.</summary>
-        private void Store(Overlay rows, List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)> changes)
+        private void Store(Overlay rows, List<MergedChange> changes)
         {
             foreach (var (row, value, lease) in changes)
             {
@@ -266,6 +285,9 @@ public abstract partial record Operation
                 }
             }
         }
+
+        /// <summary>A merged row that is not stored yet. It stays on its lease; 0 is none.</summary>
+        private readonly record struct MergedChange(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease);
     }
 }
 

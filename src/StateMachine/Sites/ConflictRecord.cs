@@ -12,10 +12,14 @@ namespace RaftCluster.StateMachine.Sites;
 /// {"key64":"…","state":"open"}
 /// {"key64":"…","state":"lost","noted":1700000000000001,"time":1700000000000000,"site":"0011223344556677","value":{…}}
 /// </code>
-/// <c>time</c> and <c>site</c> (an origin, the writer's id, despite its name) are the lost version's stamp, and
-/// <c>noted</c> is when this row was written. A delete has no value. The optional <c>to</c> lists the winners: for each
-/// origin, the time of the earliest write that the version lost to. The optional <c>from</c> is the site from whose
-/// table copy it came.
+/// The members of a lost version:
+/// <code>
+/// noted       when this row was written
+/// time, site  the version's stamp; "site" is an origin (a writer id), despite its name
+/// value       its value; a delete has none
+/// to          optional: its winners, the writes that it lost to; for each origin, the time of the earliest
+/// from        optional: the site that sent it as part of a full copy of the table
+/// </code>
 /// </summary>
 public static class ConflictRecord
 {
@@ -55,8 +59,8 @@ public static class ConflictRecord
     {
         var recorded = WinnersOf(stored);
 
-        // Only the earliest winner of each origin is kept (an entry's number is its write's time). Winners serve to ask
-        // whether a writer had seen any of them, and one that has not seen the earliest has seen no later one either.
+        // RowLosses asks only whether a writer had seen any winner. A writer that has not seen an origin's earliest
+        // winner has seen no later one either, so the earliest suffices. An entry's Number is its write's time.
         var earliestFirst = recorded.Origins.Concat(further.Origins).OrderBy(static winner => winner.Number);
         var combined = VersionVector.Of(earliestFirst.DistinctBy(static winner => winner.Origin));
 

@@ -10,7 +10,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// <remarks>
 /// An origin has ended in a row once another origin of the same site has written the row later, and none of its own
 /// versions is left. When all sites have that state, the entry is folded: it moves to one vector for the whole table,
-/// the one that also covers the table's removed (forgotten) tombstones. <c>Seen</c> is a row's own vector.
+/// which also covers the table's removed (forgotten) tombstones. The leader proposes folds (<c>SharedTombstones</c>),
+/// and <c>RowMerge</c> applies them. <c>Seen</c> is a row's own vector.
 /// <para>
 /// Example: a row has {A1: 3, A2: 5, B: 4}, where A1 and A2 are origins of site A. The fold leaves {A2: 5, B: 4}. If a
 /// restored site then sends the write 3 of A1, the table's vector shows that it was replaced.
@@ -19,7 +20,7 @@ namespace RaftCluster.StateMachine.Sites;
 public static class EndedOrigins
 {
     /// <summary>The ended origins of a record. A row that is merged by columns has none: its sums need them.</summary>
-    public static VersionVector In(SharedRecord record) => In(record, record.Versions.Seen);
+    public static VersionVector In(SharedRecord record) => UnneededIn(record, record.Versions.Seen);
 
     /// <summary>
     /// Removes from another site's record the origins that this site has folded. Each site folds on its own schedule,
@@ -35,19 +36,20 @@ public static class EndedOrigins
             return remote;
         }
 
-        // An ended origin that the local row lacks was folded here if the table's vector has it.
-        var missing = In(remote, remote.Versions.Seen.With(local)).Where(write => !local.HasOrigin(write.Origin));
+        var endedAfterMerge = UnneededIn(remote, remote.Versions.Seen.With(local));
+        var missing = endedAfterMerge.Where(write => !local.HasOrigin(write.Origin));
         if (missing.Origins.IsEmpty)
         {
             return remote;
         }
 
+        // An ended origin that the local row lacks was folded here if the table's vector has it.
         var tableVector = forgotten();
         return Without(remote, missing.Where(write => tableVector.Has(write)));
     }
 
-    /// <summary>The origins of a vector that a later one of the same site follows.</summary>
-    internal static VersionVector In(VersionVector seen)
+    /// <summary>All entries of a vector but the latest of each site: {A1: 3, A2: 5, B: 4} gives {A1: 3}.</summary>
+    internal static VersionVector SupersededIn(VersionVector seen)
     {
         // A vector is sorted by origin, so the origins of one site are adjacent. "latest" is the index of the current
         // site's latest write so far. Of that entry and the next one, the earlier has ended.
@@ -62,12 +64,13 @@ public static class EndedOrigins
             }
 
             var isLater = origins[at].Number > origins[latest].Number;
-            (ended ??= []).Add(origins[isLater ? latest : at]);
+            var earlier = isLater ? latest : at;
+            (ended ??= []).Add(origins[earlier]);
             latest = isLater ? at : latest;
         }
 
-        // The entries for rows from before the table was shared stay. Restarts don't add any, and folding them would
-        // rewrite every such row.
+        // A row that is older than the table's sharing has an entry for that first state (IsBeforeSharing). It stays:
+        // such entries don't pile up, and folding them would rewrite every old row.
         return ended is null
             ? VersionVector.Empty
             : VersionVector.Of(ended).Where(static write => !SharedRows.IsBeforeSharing(write));
@@ -96,13 +99,13 @@ public static class EndedOrigins
         return record with { Versions = RowVersions.Of(seen, record.Versions.Versions) };
     }
 
-    /// <summary>The origins that have ended in a vector, except for those that the record still needs.</summary>
-    private static VersionVector In(SharedRecord record, VersionVector seen)
+    /// <summary>The superseded origins of a vector, except for those that the record still needs.</summary>
+    private static VersionVector UnneededIn(SharedRecord record, VersionVector seen)
     {
-        var followed = record.Versions.Merged is null ? In(seen) : VersionVector.Empty;
-        if (followed.Origins.IsEmpty)
+        var superseded = record.Versions.Merged is null ? SupersededIn(seen) : VersionVector.Empty;
+        if (superseded.Origins.IsEmpty)
         {
-            return followed;
+            return superseded;
         }
 
         // Keep the origins of the row's versions, and of its expired writes, which a keep-alive at another site may
@@ -112,6 +115,6 @@ public static class EndedOrigins
             .Concat(record.Expiries.StampsWithDeadline())
             .Select(static write => write.Origin)
             .ToHashSet();
-        return followed.Where(write => !needed.Contains(write.Origin));
+        return superseded.Where(write => !needed.Contains(write.Origin));
     }
 }

@@ -20,9 +20,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// listed 10:05, so A restores the write. <c>SharedRecord.ReviveTombstone</c> does the same for a last version. A site
 /// of an older version lists nothing, so what expires there is removed for good, and all sites end with the same rows.
 /// <para>
-/// The list is part of the record's <c>Expiries</c>, which map stamps to deadlines. Whoever changes a record first
-/// computes the expiries of its live writes, and then calls <see cref="AfterMerge"/>, <see cref="AfterWrite"/> or
-/// <see cref="AfterExpiry"/> to add the expired ones. <c>Merged</c> is set only for a row that is merged by columns.
+/// There is no separate list: an expired write is a stamp that has a deadline in the record's <c>Expiries</c>, but is
+/// not in its row. Code that changes a record first computes the expiries of the live writes. It then calls
+/// <see cref="AfterMerge"/>, <see cref="AfterWrite"/> or <see cref="AfterExpiry"/>, which add the expired ones.
+/// <c>Merged</c> is set only for a row that is merged by columns.
 /// </para>
 /// </remarks>
 internal static class ExpiredWrites
@@ -50,11 +51,13 @@ internal static class ExpiredWrites
             return record.Versions;
         }
 
-        var renewed = ListedIn(record).Where(write => HasLaterDeadline(other, record, write)).ToList();
+        var renewed = ListedIn(record).Where(write => HasLaterDeadline(other, than: record, write)).ToList();
+
         // The values of those writes are gone from this record, so they are taken from the other one.
-        return record.Versions.Merged is null && other.Versions.Merged is null
-            ? ReviveVersions(record.Versions, other.Versions, renewed)
-            : ReviveBranches(record.Versions, other.Versions, renewed);
+        var isMergedByColumns = record.Versions.Merged is not null || other.Versions.Merged is not null;
+        return isMergedByColumns
+            ? ReviveBranches(record.Versions, source: other.Versions, renewed)
+            : ReviveVersions(record.Versions, source: other.Versions, renewed);
     }
 
     /// <summary>
@@ -84,15 +87,16 @@ internal static class ExpiredWrites
     /// Keeps a record's expired writes listed after a local update. A delete, or a write that creates the row, starts
     /// with an empty list.
     /// </summary>
-    public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
-        written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false }
-            ? AddToList(expiries, ListedIn(before), before.Expiries)
-            : expiries;
+    public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before)
+    {
+        var isUpdate = written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false };
+        return isUpdate ? AddToList(expiries, ListedIn(before), deadlines: before.Expiries) : expiries;
+    }
 
     /// <summary>
-    /// After a local expiry, keeps the deadlines that the record had before. That lists the writes which have just
-    /// expired, because they now have a deadline, but are no longer in the row. Live writes with a deadline are passed
-    /// too, and so take up some of the <c>MaximumListed</c> places.
+    /// After a local expiry, keeps the deadlines that the record had before. The writes that have just expired then
+    /// have a deadline but are not in the row, which is what lists them. Live writes with a deadline are passed too,
+    /// and so take up some of the <c>MaximumListed</c> places.
     /// </summary>
     public static Expiries AfterExpiry(Expiries expiries, SharedRecord before) =>
         CanList(before.Versions)
@@ -108,7 +112,8 @@ internal static class ExpiredWrites
         return renewed.Count == 0 ? row : RowVersions.Of(row.Seen, row.Versions.Concat(versions));
     }
 
-    // A row that is merged by columns gets back the branches of the writes: the states in which they left the row.
+    // A row that is merged by columns keeps a branch for each concurrent write: the columns as that write left them.
+    // Reviving a write copies its branch back.
     private static RowVersions ReviveBranches(RowVersions row, RowVersions source, List<Stamp> renewed)
     {
         if (row.Merged is not { } merged || source.Merged is not { IsBranched: true } alive)
@@ -144,7 +149,7 @@ internal static class ExpiredWrites
     private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>
         record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;
 
-    // Lists the newest of the writes, each with the deadline that it has in the last argument.
+    // Adds the newest MaximumListed of the writes to "expiries", each with the deadline that it has in "deadlines".
     private static Expiries AddToList(Expiries expiries, IEnumerable<Stamp> writes, Expiries deadlines) =>
         writes
             .Order()

@@ -6,18 +6,21 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// Says when each version of a shared row expires: an immutable map from the version's stamp (the time and writer of
 /// its write) to its <see cref="Expiry"/>. A row has several versions after concurrent writes at different sites. The
-/// map is part of the row's <see cref="SharedRecord"/>, and is merged between sites. The default <see cref="Expiry"/>
-/// means never. Two expiries with the same <see cref="Expiry.SharedId"/> are on the same lease.
+/// map is part of the row's <see cref="SharedRecord"/>, and is merged between sites. A version that is not listed
+/// never expires. Two expiries with the same <see cref="Expiry.SharedId"/> are on the same lease.
 /// </summary>
 /// <remarks>
 /// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays
 /// listed here. So two sites can each expire it by their own clocks, and produce the same tombstone. That tombstone is
 /// no new write, so it can't replace a version that another site has written meanwhile.
 /// <para>
-/// There are four kinds of expiries: never (<c>IsNever</c>), a deadline (<c>IsTimed</c>), the end of a client's lease,
-/// which only that lease's site knows (<c>IsOnClientLease</c>), and <c>Final</c> for a tombstone that had no deadline.
-/// If two sites list different ones for a version, a merge keeps the later in that order (<c>Expiry.Later</c>), and
-/// 10:09 beats 10:05. "Never" loses, because it only means that nothing is listed.
+/// If two sites list different expiries for a version, a merge keeps the greater (<c>Expiry.Later</c>), in this order:
+/// <code>
+/// Never            nothing is listed
+/// IsTimed          a deadline; 10:09 beats 10:05, so a keep-alive at any site counts
+/// IsOnClientLease  the end of a client's lease, which only that lease's site knows
+/// Final            it has expired without a deadline, and nothing can bring it back
+/// </code>
 /// </para>
 /// <para>
 /// A row that is merged by columns (<c>Merged</c>) shows one version, which combines its concurrent writes
@@ -46,10 +49,10 @@ public sealed class Expiries
     public Expiry OfRow(RowVersions row) =>
         row switch
         {
-            _ when IsEmpty => default,
+            _ when IsEmpty => Expiry.Never,
             { Merged: { Exists: true } merged } => OfLongestLived(merged.Writes),
             { Newest: { IsDelete: false } newest } => Of(newest.Stamp),
-            _ => default,
+            _ => Expiry.Never,
         };
 
     /// <summary>The expiry for the write that resolves a row's conflict.</summary>
@@ -72,14 +75,13 @@ public sealed class Expiries
 
     /// <summary>After a merge that has left no version, finds one that a keep-alive has saved; null for none.</summary>
     /// <remarks>
-    /// The argument has the versions of both sites. For example, two are on one lease. Site A has expired one at 10:05,
-    /// while B has renewed the other until 10:09, so the lease has not really ended. The result is the newest live
-    /// version, if all versions are on its lease, and the expired ones have earlier deadlines.
+    /// <paramref name="row"/> has the versions of both sites. For example, a1 and b1 are on one lease. Site A has
+    /// expired a1 at 10:05, while B has renewed b1 until 10:09. So the lease has not really ended, and b1 is returned.
     /// </remarks>
     public RowVersion? FindKeptAlive(RowVersions row)
     {
         var live = row.Versions.FirstOrDefault(static version => !version.IsDelete);
-        var liveExpiry = live is null ? default : Of(live.Stamp);
+        var liveExpiry = live is null ? Expiry.Never : Of(live.Stamp);
         if (liveExpiry.IsNever)
         {
             return null;
@@ -89,8 +91,10 @@ public sealed class Expiries
         {
             var expiry = Of(version.Stamp);
             var isOnSameLease = expiry.SharedId == liveExpiry.SharedId;
+
             // A delete that is on the lease is an expired version.
-            return isOnSameLease && (!version.IsDelete || expiry.Deadline < liveExpiry.Deadline);
+            var isLiveOrRenewedSince = !version.IsDelete || expiry.Deadline < liveExpiry.Deadline;
+            return isOnSameLease && isLiveOrRenewedSince;
         });
         return isKeptAlive ? live : null;
     }
@@ -133,7 +137,7 @@ public sealed class Expiries
             ? merged.Writes.Aggregate(this, (result, stamp) => result.With(stamp, expiry))
             : With(row.Newest!.Stamp, expiry);
 
-    /// <summary>Returns a copy without clients' leases, which older sites would mistake for deadlines.</summary>
+    /// <summary>A copy without clients' leases, for sites of an older release, which take them for deadlines.</summary>
     public Expiries WithoutClientLeases()
     {
         if (IsEmpty)
@@ -160,7 +164,7 @@ public sealed class Expiries
             .Aggregate(this, (result, entry) => result.With(entry.Key, lease));
 
     /// <summary>
-    /// Keeps only the expiries of a row's versions. <c>ExpiredWrites</c> then adds the expired writes.
+    /// After a merge or an expiry, drops the entries of the versions that <paramref name="row"/> no longer has.
     /// </summary>
     /// <remarks>
     /// A live version also gets the latest deadline that any version on its lease had. For example, site A patches a
@@ -236,13 +240,13 @@ public sealed class Expiries
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
         if (expiries.Exists(static expiry => expiry.IsNever))
         {
-            return default;
+            return Expiry.Never;
         }
 
         // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire.
-        var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
+        var longest = expiries.Aggregate(Expiry.Never, Expiry.Later);
         var isLongestUnknown = longest.IsOnClientLease && expiries.Exists(expiry => expiry != longest);
-        return isLongestUnknown ? default : longest;
+        return isLongestUnknown ? Expiry.Never : longest;
     }
 
     // The latest deadline that any version on the same lease has.

@@ -39,6 +39,9 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// </summary>
     internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / MicrosPerMs, SharedId: 1);
 
+    /// <summary>The expiry of a version that never expires. It is the default value.</summary>
+    internal static Expiry Never => default;
+
     /// <summary>Whether the version never expires.</summary>
     public bool IsNever => Deadline == 0;
 

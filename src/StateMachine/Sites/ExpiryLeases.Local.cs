@@ -89,8 +89,8 @@ public static partial class ExpiryLeases
     /// <returns>False if the expiry belongs to another lease.</returns>
     internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
     {
-        // A missing lease gives the default expiry, whose shared id is 0.
-        var current = Find(rows, id) is { } lease ? StoredExpiry(id, lease) : default;
+        // A missing lease gives Never, whose shared id is 0.
+        var current = Find(rows, id) is { } lease ? StoredExpiry(id, lease) : Expiry.Never;
         if (current.SharedId != expiry.SharedId)
         {
             return false;

@@ -22,17 +22,20 @@ namespace RaftCluster.StateMachine.Sites;
 /// Then B puts the row on a proxy lease, which never expires by itself. A lease has a different local id at each site,
 /// and one shared id at all of them.
 /// <para>
-/// The stored deadline of a timed lease can be out of date. Say it is 10:05, with a TTL of five minutes, and a
-/// keep-alive arrives at 10:04. For shared rows it goes through the log, which stores the lease again with the deadline
-/// 10:09 and a <c>SharedId</c>. Before the sharing it stays in the leader's memory, so the lease still says 10:05, but
-/// exists at 10:06. Then <see cref="StoredExpiry"/> returns 10:05, and <see cref="ExpiryToSend"/> returns "never".
+/// A keep-alive normally stays in the leader's memory. Only for shared rows does it go through the log, which stores
+/// the lease again, with the new deadline and a <c>SharedId</c>. So a lease without a <c>SharedId</c> may live longer
+/// than it says. If it says 10:05 and still exists at 10:06, <see cref="StoredExpiry"/> returns 10:05, but
+/// <see cref="ExpiryToSend"/> returns "never", because its real deadline is unknown.
 /// </para>
-/// <para>The default <see cref="Expiry"/> means never. Times are in microseconds since 1970.</para>
+/// <para>Times are in microseconds since 1970.</para>
 /// </remarks>
 public static partial class ExpiryLeases
 {
     /// <summary>What <c>TimeLeft</c> returns for a proxy lease.</summary>
     public const long Unlimited = long.MaxValue;
+
+    /// <summary>The lowest shared id of a lease. 0 means none, and 1 is the id of <c>Expiry.Final</c>.</summary>
+    private const long MinSharedId = 2;
 
     /// <summary>
     /// The expiry that is stored in a timed or a proxy lease, even if it is past. A client's lease stores none, so the
@@ -42,32 +45,29 @@ public static partial class ExpiryLeases
     {
         if (!lease.Implicit)
         {
-            return default;
+            return Expiry.Never;
         }
 
-        // A keep-alive in the log moves Created. For a proxy lease, the sum is no time, but a code for the site.
+        // A keep-alive in the log moves Created. A proxy lease's Created is chosen so that this sum gives back the
+        // special deadline by which an Expiry names a site.
         var deadline = Math.Min(lease.Created + (Expiry.MicrosPerMs * lease.TtlMs), Expiry.MaxDeadline);
         return new Expiry(deadline, lease.TtlMs, SharedIdOf(id, lease));
     }
 
     /// <summary>The expiry to send to the other sites with a row on a lease; never if its end is unknown.</summary>
-    /// <remarks>
-    /// A lease without a stored shared id may have been kept alive in the leader's memory only. If it still exists
-    /// after its original deadline, its real deadline is unknown. The other sites then keep the row until its expiry
-    /// arrives as a delete.
-    /// </remarks>
+    /// <remarks>With "never", the other sites keep the row until its expiry arrives as a delete.</remarks>
     public static Expiry ExpiryToSend(long id, LeaseRecord lease, long now)
     {
         var expiry = StoredExpiry(id, lease);
         var hasKeepAlivesInLog = lease.SharedId != 0;
-        return hasKeepAlivesInLog || expiry.Deadline > now ? expiry : default;
+        return hasKeepAlivesInLog || expiry.Deadline > now ? expiry : Expiry.Never;
     }
 
     /// <summary>
     /// The expiry of the rows on a lease that a client of a site has created; never for other leases.
     /// </summary>
     public static Expiry OfClientLease(string site, long id, LeaseRecord lease) =>
-        lease.Implicit ? default : Expiry.OfClientLease(site, lease.TtlMs, SharedIdOf(id, lease));
+        lease.Implicit ? Expiry.Never : Expiry.OfClientLease(site, lease.TtlMs, SharedIdOf(id, lease));
 
     /// <summary>The milliseconds until a lease that other sites know ends; 0 or less if it is overdue.</summary>
     /// <remarks>
@@ -92,11 +92,13 @@ public static partial class ExpiryLeases
     /// older release (<c>UsesRulesV3</c> is false), such leases are not replicated, and this returns never.
     /// </summary>
     internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
-        shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.LocalSiteName!, id, lease) : default;
+        shared.UsesRulesV3 && Find(rows, id) is { } lease
+            ? OfClientLease(shared.LocalSiteName!, id, lease)
+            : Expiry.Never;
 
     /// <summary>Looks up a lease, and returns its <see cref="ExpiryToSend"/>; never if there is none.</summary>
     internal static Expiry FindExpiryToSend(Overlay rows, long id) =>
-        Find(rows, id) is { } lease ? ExpiryToSend(id, lease, rows.Time) : default;
+        Find(rows, id) is { } lease ? ExpiryToSend(id, lease, rows.Time) : Expiry.Never;
 
     /// <summary>The expiry to record for a local write of a row.</summary>
     /// <param name="shared">The shared tables.</param>
@@ -113,13 +115,8 @@ public static partial class ExpiryLeases
         var expiry = ExpiryToSend(id, lease, rows.Time);
 
         // For an implicit lease, "never" means that it has outlived its stored deadline.
-        var isPastDeadline = expiry.IsNever;
-        if (isPastDeadline && FindOverdueExpiryInRecord(rows, id, lease, recordKey) is { } overdue)
-        {
-            return overdue;
-        }
-
-        return expiry;
+        var isOverdue = expiry.IsNever;
+        return isOverdue ? FindOverdueExpiryInRecord(rows, id, lease, recordKey) ?? expiry : expiry;
     }
 
     /// <summary>
@@ -218,9 +215,8 @@ public static partial class ExpiryLeases
         Span<byte> bytes = stackalloc byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, id);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], lease.Created);
-        // The shift makes the hash non-negative. It is at least 2, because 0 means none, and 1 is the id of
-        // Expiry.Final.
-        return Math.Max(2, (long)(XxHash3.HashToUInt64(bytes, seed: lease.TtlMs) >> 1));
+        var nonNegativeHash = (long)(XxHash3.HashToUInt64(bytes, seed: lease.TtlMs) >> 1);
+        return Math.Max(MinSharedId, nonNegativeHash);
     }
 
     /// <summary>

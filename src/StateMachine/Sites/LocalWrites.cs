@@ -186,10 +186,10 @@ internal static class LocalWrites
         RowVersions after
     )
     {
-        // Before version 2 of the merge rules, records have no expiry. The default value means never.
+        // Before version 2 of the merge rules, records have no expiry.
         var expiry = shared.UsesRulesV2
             ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
-            : default;
+            : Expiry.Never;
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(after), expiry);
 
         // If the new version has an expiry, its record continues to list the earlier writes that have expired here.

@@ -7,16 +7,14 @@ namespace RaftCluster.StateMachine.Sites;
 /// <c>RowMerge</c> reports the losses of a merge here, and <c>EntryApplication</c> those that another site sends.
 /// </summary>
 /// <remarks>
-/// Example: while the sites are cut off, site B writes b1 and then b2 to a row, and A later writes a1. At A, b1 arrives
-/// and loses to a1, and is stored as lost. Then b2 arrives and loses too. But B had itself replaced b1 by b2, so only
-/// b2 is a real loss. To tell that, a lost version records its winners: the writes that it lost to, here a1. It is
-/// dropped when a write replaces it that had seen none of them. The checks of <c>UsesRulesV2</c> to <c>UsesRulesV4</c>
-/// (versions of the merge rules) let log entries of older releases keep their effect. Read them as true to see the
-/// newest behaviour.
+/// A loss can turn out to be none. Example: while the sites are cut off, site B writes b1 and then b2 to a row, and A
+/// later writes a1. At A, b1 arrives, loses to a1, and is stored. Then b2 arrives and loses too. But B had itself
+/// replaced b1, so only b2 is a real loss. To tell that, a lost version records its winners: the writes that it lost
+/// to, here a1. <c>DropReplaced</c> removes it when a write replaces it that had seen none of its winners.
 /// <para>
-/// <c>Seen</c> is a row's version vector. A vector <c>Has</c> a write that it has seen, and <c>Covers</c> another
-/// vector if it has all of its writes. Each of its entries is an origin (a writer id) with the time (<c>Number</c>) of
-/// that origin's last write. A lost version is stored as a record with only that version, its <c>Newest</c>.
+/// <c>Seen</c> is a row's version vector: for each origin (writer id), the time (<c>Number</c>) of its last write. A
+/// lost version is read as a record with only that version, its <c>Newest</c>. <c>UsesRulesV2</c> to <c>UsesRulesV4</c>
+/// are false only for log entries of older releases, which must keep their effect.
 /// </para>
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
@@ -24,7 +22,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <summary>Stores a version that lost, here or at another site.</summary>
     /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null when they are unknown.</param>
-    /// <param name="copiedFrom">The id of the site from whose table copy it comes; 0 for none.</param>
+    /// <param name="copiedFrom">If it came in a full copy of the table, the sending site's id; otherwise 0.</param>
     public void Store(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
     {
         // Version 1 of the merge rules stores neither, and its log entries must keep their effect.
@@ -41,18 +39,26 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             return;
         }
 
-        // The version is stored already, but may have lost to further writes.
-        if (winners is null || rows.Find(SystemTables.Conflicts, KeyOf(lost.Stamp)) is not { } row)
+        if (winners is not null)
+        {
+            AddWinners(lost.Stamp, winners);
+        }
+    }
+
+    /// <summary>Records that a version which is stored already has lost to further writes.</summary>
+    private void AddWinners(Stamp lost, VersionVector winners)
+    {
+        if (rows.Find(SystemTables.Conflicts, KeyOf(lost)) is not { } row)
         {
             return;
         }
 
         var stored = ConflictRecord.Read(row.Value);
-        // AddWinners returns null if nothing changes. A rewritten version no longer names the source of a copy.
+        // The result is null if there is no new winner.
         if (ConflictRecord.AddWinners(stored, winners) is { } allWinners)
         {
             var record = ConflictRecord.Lost(key, stored.Versions.Newest!, rows.Time, allWinners);
-            rows.Put(SystemTables.Conflicts, KeyOf(lost.Stamp), SystemTables.ContentType, record);
+            rows.Put(SystemTables.Conflicts, KeyOf(lost), SystemTables.ContentType, record);
         }
     }
 
@@ -68,9 +74,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var winners = ConflictRecord.WinnersOf(received);
         var isReplacedHere = IsReplacedHere(lost.Stamp, winners);
 
-        // A write that is neither in the local row nor stored as lost normally was replaced. That conclusion fails in a
-        // table that merges by columns. If b1 and b2 of one site both lose in a merge, only b2 is stored as lost, and
-        // b1 then looks replaced. So in such a table, the site that wrote the version is always believed.
+        // That test can be wrong in a table that merges by columns. If B's writes b1 and b2 lose in one merge, only
+        // b2 is stored, and b1 then looks replaced. So in such a table, the site that wrote the version is believed.
         var mustBelieveSender = IsWrittenBy(lost, sender) && table.MergesByColumns;
 
         // If the version is stored already, nothing can return, and Store only adds its further winners.
@@ -91,10 +96,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             return HasReplaced(local, write);
         }
 
-        // The row has no record here, but its tombstone may have been removed (forgotten). One version vector for the
-        // whole table covers all such tombstones. It must cover the winners too. For example, the delete a2 is
-        // forgotten here. Then a restored site writes b1, to which a2 loses there. The vector has a2 but not b1, so
-        // this is a new loss, and is stored.
+        // The row has no record here, but its tombstone may have been removed. The table's vector "forgotten" covers
+        // all such deletes. If it lacks a winner, as a restored site's write, the conflict is new, and must be stored.
         return forgotten.Has(write) && forgotten.Covers(winners);
     }
 
@@ -120,13 +123,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         {
             var stamp = lost.Versions.Newest!.Stamp;
 
-            // If the writer had seen a winner, or may have, it wrote after the conflict, so the loss stays.
-            if (!HasSeenNoWinner(remote.Versions.Seen, lost))
-            {
-                continue;
-            }
-
-            if (HasReplaced(remote, stamp) || losesAgain?.Invoke(stamp) == true)
+            var wroteBeforeConflict = HasSeenNoWinner(remote.Versions.Seen, lost);
+            if (wroteBeforeConflict && (HasReplaced(remote, stamp) || losesAgain?.Invoke(stamp) == true))
             {
                 Drop(stamp);
             }
@@ -140,13 +138,18 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private bool HasSeenNoWinner(VersionVector writerSeen, SharedRecord lost)
     {
         var winners = ConflictRecord.WinnersOf(lost).Origins;
-        // The writer's vector may have dropped (folded) a winner's origin, once that site had moved on to another. So
-        // any later write of that site counts as having seen the winner. Rows that are merged by columns drop none.
+        if (winners.IsEmpty)
+        {
+            return false;
+        }
+
+        // A site's old origins are removed (folded) from vectors, unless the table merges by columns. A winner's entry
+        // may then be gone, so MayHaveSeen also accepts any later write of the winner's site.
         var mayBeFolded = shared.UsesRulesV4 && !table.MergesByColumns;
-        return !winners.IsEmpty
-            && !winners
-                .Select(static winner => Stamp.At(winner.Number, winner.Origin))
-                .Any(winner => mayBeFolded ? EndedOrigins.MayHaveSeen(writerSeen, winner) : writerSeen.Has(winner));
+        var stamps = winners.Select(static winner => Stamp.At(winner.Number, winner.Origin));
+        return !stamps.Any(winner =>
+            mayBeFolded ? EndedOrigins.MayHaveSeen(writerSeen, winner) : writerSeen.Has(winner)
+        );
     }
 
     public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, KeyOf(stamp));

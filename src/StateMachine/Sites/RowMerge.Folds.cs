@@ -3,19 +3,20 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 // RowMerge merges another site's record of one row into the local record. This part keeps the row's version vector
-// (Seen) short. A site changes its origin (writer id) now and then. Once an old origin has no version left in the row
-// at any site, it is folded: its entry moves to one vector for the whole table (table.Forgotten).
+// (Seen) short. The vector has an entry for each origin (writer id) that has written the row, and a site takes a new
+// origin now and then. Once an old origin has no version left in the row at any site, FoldOrigins moves its entry to
+// one vector for the whole table (table.Forgotten). That is called a fold.
 //
-// A vector without that entry no longer shows that it has replaced the origin's writes. If such a write arrives again,
-// it would look concurrent. So the two Cover methods put the entry back before a merge.
+// Example: site A writes a row at time 3 as origin A1, and again at time 5 as A2. The fold turns the row's vector
+// {A1: 3, A2: 5} into {A2: 5}, and the table's vector gets A1: 3. Then a site that was restored from a backup sends the
+// write of time 3. The row's vector no longer has it, so it would look like a new, concurrent write. To prevent that,
+// CoverFoldedVersions finds it in the table's vector, and puts A1: 3 back before the merge.
 //
-// Example: site A writes a row under the origin A1, and replaces that write under A2. A1 is folded. Then a restored
-// site sends the write of A1. The table's vector has it, so it is stored as lost (Losses), and causes no conflict.
-//
-// All this applies from version 4 of the merge rules on (UsesRulesV4).
+// All this applies from version 4 of the merge rules on (UsesRulesV4). Losses stores versions that lost in $conflicts.
 internal readonly partial struct RowMerge
 {
     /// <summary>Moves origins that have ended at all sites from the row's vector to the table's.</summary>
+    /// <param name="confirmed">The entries that the leader proposes to fold, because all sites have that state.</param>
     public void FoldOrigins(VersionVector confirmed)
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
@@ -32,7 +33,11 @@ internal readonly partial struct RowMerge
             return;
         }
 
-        var folded = EndedOrigins.Without(record, ended) with { Agreed = [] };
+        // Agreed lists the duplicates that an earlier merge dropped. The other sites were told of them then.
+        var folded = EndedOrigins.Without(record, ended) with
+        {
+            Agreed = [],
+        };
         Invariant.Holds(
             SharedRows.LatestTimeIn(folded.Versions.Seen) == SharedRows.LatestTimeIn(record.Versions.Seen),
             "a fold keeps the time that a row's next write must follow"
@@ -41,10 +46,14 @@ internal readonly partial struct RowMerge
         table.Forget(rows, shared, ended);
     }
 
-    /// <summary>Whether either record of a merge may lack folded origins.</summary>
+    /// <summary>
+    /// Whether folds matter to this merge. A row that is merged by columns is never folded. A resolution is a local
+    /// write, and a row without a local version has no vector, so in those cases there are no two vectors to compare.
+    /// </summary>
     private bool MayLackOrigins(SharedRecord stored, SharedRecord remote) =>
         shared.UsesRulesV4 && !table.MergesByColumns && !remote.IsResolution && stored.Versions.Newest is not null;
 
+    /// <summary>Removes from the received vector the entries that this site has folded.</summary>
     private SharedRecord WithoutFoldedOrigins(SharedRecord remote, SharedRecord stored)
     {
         // A lambda in a struct can't capture the struct's members, so they are copied.
@@ -63,9 +72,10 @@ internal readonly partial struct RowMerge
         var covering = stored;
         foreach (var version in remote.Versions.Versions)
         {
-            // The row has replaced the version if only the table's vector has it, and the row has a later write. The
-            // table's vector alone proves nothing, because it has the entries of all rows.
-            if (!stored.Versions.Seen.Has(version.Stamp) && forgotten.Has(version.Stamp) && version.Stamp.Time < latest)
+            // The table's vector alone proves nothing, because it has the entries of all rows. A row that has replaced
+            // the version must also have a later write.
+            var isOnlyInTableVector = !stored.Versions.Seen.Has(version.Stamp) && forgotten.Has(version.Stamp);
+            if (isOnlyInTableVector && version.Stamp.Time < latest)
             {
                 covering = Covering(covering, version.Stamp);
                 if (!version.IsDelete)
@@ -79,13 +89,13 @@ internal readonly partial struct RowMerge
     }
 
     /// <summary>
-    /// If one record is a tombstone, and the row was created again after that delete, adds the delete to the new row's
-    /// vector.
+    /// Returns <paramref name="row"/> with the delete of <paramref name="other"/> in its vector, if that record is a
+    /// tombstone, and the row was created again after the delete. The caller tries both directions.
     /// </summary>
     /// <remarks>
-    /// Example: site A has forgotten a delete by its origin A1, and creates the row under A2. The new row inherits no
-    /// ended origin, so at B it would conflict with that delete. An expired version is left alone, because it causes no
-    /// conflict, and may still be alive elsewhere.
+    /// Example: site A deletes a row as origin A1, removes the tombstone, and creates the row again as A2. The new
+    /// vector has only A2. Site B still has the tombstone, and would take the delete and the new row for concurrent.
+    /// The tombstone of an expiry is left alone: it causes no conflict, and its write may still be alive elsewhere.
     /// </remarks>
     private static SharedRecord CoverTombstone(SharedRecord row, SharedRecord other)
     {
@@ -97,9 +107,8 @@ internal readonly partial struct RowMerge
         var hasLaterWrite = row.Versions.Versions.Any(version =>
             version.Stamp > delete.Stamp && !other.Versions.Seen.Has(version.Stamp)
         );
-        return hasLaterWrite && EndedOrigins.MayHaveSeen(row.Versions.Seen, delete.Stamp)
-            ? Covering(row, delete.Stamp)
-            : row;
+        var wasCreatedAgain = hasLaterWrite && EndedOrigins.MayHaveSeen(row.Versions.Seen, delete.Stamp);
+        return wasCreatedAgain ? Covering(row, delete.Stamp) : row;
     }
 
     /// <summary>Returns a copy whose version vector also has a write.</summary>

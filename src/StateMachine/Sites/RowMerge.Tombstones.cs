@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Sites;
 // {A: 2} remains. Then B is restored from an old backup, and sends a1. The row has no record, but the table's vector
 // covers a1, so a1 is known to be deleted.
 //
-// Seen is a row's own version vector, and Losses stores its lost versions in $conflicts. UsesRulesV2 and UsesRulesV3
+// Seen is a row's own version vector, and Losses stores its lost versions in $conflicts. UsesRulesV2 to UsesRulesV4
 // are false only under older merge rules, whose log entries must keep their exact effect.
 internal readonly partial struct RowMerge
 {
@@ -39,32 +39,28 @@ internal readonly partial struct RowMerge
     private RowVersions MergeWithForgotten(RowVersions remote)
     {
         var forgotten = table.Forgotten(rows);
-        return remote.Versions.Any(version => forgotten.Has(version.Stamp))
-            ? RemoveDeletedVersions(remote, forgotten)
-            : AcceptUndeletedRow(remote, forgotten);
-    }
-
-    /// <summary>Accepts a row none of whose versions was deleted here.</summary>
-    /// <remarks>
-    /// The row gets a record, and later merges check only that record's vector, no longer the table's. That is a risk
-    /// if the writer did not know of a forgotten delete. Example: the restored site B, which still has the deleted a1,
-    /// writes b1 under its new origin. Later it passes on a1 too. Unless the record of b1 includes the table's vector,
-    /// a1 then looks like a new concurrent version, and returns. This matters only under version 3 of the merge rules:
-    /// from version 4 on, every merge checks the table's vector.
-    /// </remarks>
-    private RowVersions AcceptUndeletedRow(RowVersions remote, VersionVector forgotten)
-    {
-        // A restored site writes under a new origin, which no forgotten tombstone has seen.
-        var mayBeFromRestoredSite =
-            shared is { UsesRulesV3: true, UsesRulesV4: false }
-            && remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
-        if (!mayBeFromRestoredSite)
+        if (remote.Versions.Any(version => forgotten.Has(version.Stamp)))
         {
-            // Keep the record exactly as it was received, so that it need not be sent back to its sender.
-            return remote;
+            return RemoveDeletedVersions(remote, forgotten);
         }
 
-        return RowVersions.Of(remote.Seen.With(forgotten), remote.Versions);
+        // None of its versions was deleted here. Keep the record as it is, so that it need not be sent back.
+        return shared is { UsesRulesV3: true, UsesRulesV4: false } ? AcceptUnderRulesV3(remote, forgotten) : remote;
+    }
+
+    /// <summary>
+    /// Version 3 of the merge rules checks the table's vector only for a row without a record. So a new record from a
+    /// restored site must include that vector.
+    /// </summary>
+    /// <remarks>
+    /// Example: the restored site B writes b1, which creates the record here. Later B also sends the deleted a1. Unless
+    /// the record's vector covers a1, that looks like a new concurrent version, and returns.
+    /// </remarks>
+    private static RowVersions AcceptUnderRulesV3(RowVersions remote, VersionVector forgotten)
+    {
+        // A restored site writes under a new origin (writer id), which no forgotten tombstone has seen.
+        var mayBeFromRestoredSite = remote.Versions.Any(version => !forgotten.HasOrigin(version.Stamp.Origin));
+        return mayBeFromRestoredSite ? RowVersions.Of(remote.Seen.With(forgotten), remote.Versions) : remote;
     }
 
     /// <summary>Removes the versions that were deleted before. They stay readable as lost versions.</summary>

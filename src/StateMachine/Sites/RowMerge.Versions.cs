@@ -1,23 +1,23 @@
 using System.Collections.Immutable;
 using RaftCluster.StateMachine.Versions;
-using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// RowMerge merges another site's record of one row into the local record. This part decides which versions remain,
-// and stores those that lose. A row is merged in one of two ways:
-// - As a whole: MergeVersions finds the versions that neither side has replaced. If there are several,
-//   ApplyConflictRule chooses: "record", "prompt" and "home" keep all (KeepsConcurrentVersions), "newest" only one.
-// - Column by column: MergeColumns combines both sides into one version.
-// Resolve handles a local client's write that names the versions it replaces.
+// RowMerge merges another site's record of one row into the local record. This part decides which versions remain in
+// a table whose rows are merged as a whole; RowMerge.Columns.cs has the other tables. There are two steps:
+// 1. MergeVersions finds the versions that neither side has replaced. For a local client's write that names the
+//    versions it replaces (a resolution), Resolve does that instead.
+// 2. If several remain, they are concurrent, and ApplyConflictRule chooses by the table's rule: "newest" keeps one, and
+//    "record", "prompt" and "home" keep all (KeepsConcurrentVersions).
 //
 // Seen is a row's version vector. "table" is the shared table, and Losses stores its lost versions in $conflicts.
-// An expired version (IsExpiredVersion) is a delete that has kept the stamp and the expiry of its write.
-// UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose log entries must keep their exact effect.
-// Read them as true to see the newest behaviour.
+// Expiries say when each version ends. An expired version (IsExpiredVersion) is a delete that has kept the stamp (time
+// and writer) and the expiry of its write. UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose
+// log entries must keep their exact effect. Read them as true to see the newest behaviour.
 internal readonly partial struct RowMerge
 {
     /// <summary>The versions of two records that neither side has replaced.</summary>
+    /// <param name="expiries">Those of both records. Only <c>ChooseWhenNoneIsLeft</c> may add one.</param>
     private RowVersions MergeVersions(SharedRecord local, SharedRecord remote, ref Expiries expiries)
     {
         var result = local.MergeVersions(remote, revives: shared.UsesRulesV3);
@@ -62,19 +62,18 @@ internal readonly partial struct RowMerge
         return RowVersions.Of(seen, [new RowVersion(newest.Stamp, IsDelete: true, Content: default)]);
     }
 
-    // Stamps a client's write that resolves a conflict, and removes the versions that the client had read. The write's
-    // Seen is the client's context, and its only version has the new value.
+    /// <summary>Stamps a client's write that resolves a conflict, and removes the versions that it had read.</summary>
+    /// <param name="write">Its only version has the new value, and its vector is what the client had read.</param>
     private RowVersions Resolve(RowVersions local, RowVersions write)
     {
-        // A row without versions may have had a tombstone that was since forgotten, so the write must follow all of the
-        // table's forgotten tombstones.
+        // A row without versions may have had a tombstone that was removed. SeenByNewRow covers all such deletes.
         var seen = local.Newest is null ? table.SeenByNewRow(rows, shared) : local.Seen;
         // The entry's time, but later than every write that the row has seen.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
         if (table.MergesByColumns)
         {
-            // A merged row has a single version, so the client's context has nothing to select.
+            // Such a row has a single version, so it does not matter what the client had read.
             return MergedWrites.Write(rows, shared, table, local, written.Stamp, SharedRows.ValueOf(written));
         }
 
@@ -84,91 +83,10 @@ internal readonly partial struct RowMerge
         return RowVersions.Of(seen, unreadVersions.Append(written));
     }
 
-    /// <summary>Merges a row column by column, and stores the concurrent writes that lose.</summary>
-    private RowVersions MergeColumns(
-        SharedRecord stored,
-        SharedRecord received,
-        IReadOnlyDictionary<string, ColumnRule> columns,
-        Expiries expiries
-    )
-    {
-        // Each side first gets back the expired writes that the other has kept alive. Otherwise the merge would take
-        // them for removed.
-        var local = shared.UsesRulesV3 ? ExpiredWrites.Revive(stored, received) : stored.Versions;
-        var remote = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
-        var localRow = SharedRows.ToMergedRow(local, columns);
-        var remoteRow = SharedRows.ToMergedRow(remote, columns);
-        var areConcurrent = !localRow.Seen.Covers(remoteRow.Seen) && !remoteRow.Seen.Covers(localRow.Seen);
-        if (areConcurrent)
-        {
-            var localLosses = LostBy(localRow, remoteRow, expiries);
-            var remoteLosses = LostBy(remoteRow, localRow, expiries);
-            if (shared.UsesRulesV2)
-            {
-                DropEarlierLosses(local, received with { Versions = remote }, remoteLosses);
-            }
-
-            StoreLosses(localRow, localLosses);
-            StoreLosses(remoteRow, remoteLosses);
-        }
-
-        return RowVersions.Of(localRow.Merge(remoteRow));
-    }
-
-    /// <summary>
-    /// Removes from <c>$conflicts</c> the lost versions of earlier merges that are no longer worth keeping.
-    /// </summary>
-    /// <remarks>
-    /// Example: B's write b1 has lost here to a1. Now b2 arrives, which B wrote before it knew of a1.
-    /// <c>DropReplaced</c> drops b1 in two cases. Either b2 has overwritten all of b1, so B has itself given b1 up. Or
-    /// b2 loses too (<c>losesAgain</c>), and is stored with B's complete row, which has what is left of b1.
-    /// </remarks>
-    private void DropEarlierLosses(
-        RowVersions local,
-        SharedRecord remote,
-        List<(Stamp Lost, Stamp Winner)> remoteLosses
-    ) =>
-        Losses.DropReplaced(
-            local,
-            remote,
-            losesAgain: earlier =>
-                remoteLosses.Exists(loss => loss.Lost.Origin == earlier.Origin && loss.Lost > earlier)
-        );
-
-    /// <summary>The writes of one side that lose against the other side, each with its winner.</summary>
-    private List<(Stamp Lost, Stamp Winner)> LostBy(MergedRow side, MergedRow otherSide, Expiries expiries)
-    {
-        // A merged row expires by a delete whose stamp (Last) has an expiry. If that loses, no client's write is lost.
-        var hasExpired = !side.Exists && !expiries.Of(side.Last).IsNever;
-        if (hasExpired)
-        {
-            return [];
-        }
-
-        // A lost version holds the complete row, so the latest of each origin represents its earlier ones. Version 1 of
-        // the merge rules stores them all.
-        var losses = ColumnConflicts.LostBy(side, otherSide);
-        return shared.UsesRulesV2
-            ? [.. losses.OrderByDescending(static loss => loss.Lost).DistinctBy(static loss => loss.Lost.Origin)]
-            : [.. losses];
-    }
-
-    /// <summary>Stores one side's row, as it was before the merge, under the stamp of each write that lost.</summary>
-    private void StoreLosses(MergedRow side, List<(Stamp Lost, Stamp Winner)> losses)
-    {
-        foreach (var (lost, winner) in losses)
-        {
-            // The winners stay empty if both writes have one origin. DropReplaced never drops such a lost version.
-            var winners = VersionVector.Empty.With(winner).Without(lost.Origin);
-            Losses.Store(side.Version with { Stamp = lost }, winners);
-        }
-    }
-
     /// <summary>Applies the table's rule to concurrent versions, and drops those that lose.</summary>
     /// <returns>
-    /// The row, and the versions that were dropped as duplicates of a later one. Other sites may have stored those as
-    /// lost, and must drop them too. Only <c>newest</c> stores losers here, so the other rules report none. Version 1
-    /// of the merge rules reports none either.
+    /// The row, and the versions that were dropped because a later one has the same value. Under the rule
+    /// <c>newest</c>, other sites may have stored those as lost, and must be told. Other rules report none.
     /// </returns>
     private (RowVersions Row, ImmutableArray<Stamp> Duplicates) ApplyConflictRule(
         RowVersions before,
@@ -194,9 +112,10 @@ internal readonly partial struct RowMerge
     )
     {
         var live = versions.FindAll(version => !expiries.IsExpiredVersion(version));
-        // For the metrics, count the versions that this merge adds. A row's first version is no conflict: going from
-        // none or one to three versions counts two.
-        shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
+
+        // For the metrics. A row's first version is no conflict, so going from none or one to three counts two.
+        var newConflicts = Math.Max(0, live.Count - Math.Max(1, before.Versions.Length));
+        shared.Conflicts.Add(table.Rule, newConflicts);
         return RowVersions.Of(seen, live.Count > 0 ? live : [versions[0]]);
     }
 

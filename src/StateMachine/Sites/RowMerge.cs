@@ -20,9 +20,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// <c>UsesRulesV2</c> and <c>UsesRulesV3</c> let old log entries keep their exact effect. Read them as true to see the
 /// newest behaviour.
 /// <para>
-/// This file has the steps of a merge. <c>RowMerge.Versions.cs</c> decides which versions remain,
-/// <c>RowMerge.Tombstones.cs</c> handles forgotten tombstones, <c>RowMerge.Folds.cs</c> folded origins, and
-/// <c>RowMerge.Leases.cs</c> decides when the merged row expires.
+/// This file has the steps of a merge: <c>PrepareRecords</c>, <c>Merge</c>, and storing the result. The details are in
+/// the other parts: which versions remain (<c>Versions</c>, <c>Columns</c>), when they expire (<c>Leases</c>,
+/// <c>Copies</c>), and metadata that was removed to save space (<c>Folds</c>, <c>Tombstones</c>).
 /// </para>
 /// </remarks>
 internal readonly partial struct RowMerge(
@@ -63,26 +63,70 @@ internal readonly partial struct RowMerge(
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
-        var stored = ReadStoredRecord(recordKey, row);
-        // Each site removes (folds) unused writer ids from version vectors on its own schedule. So either vector may
-        // lack some that the other still has. The merge must not bring back those that this site has removed.
-        var mayLackOrigins = MayLackOrigins(stored, received);
-        var remote = mayLackOrigins ? WithoutFoldedOrigins(received, stored) : received;
-        if (MustSkipForNow(stored, remote))
+        var before = ReadStoredRecord(recordKey, row);
+        if (PrepareRecords(before, received) is not { } prepared)
         {
             return false;
         }
 
-        var local = stored.Versions;
+        var currentLease = row?.Lease ?? 0;
+        var (merged, keepsLease) = Merge(before.Versions, prepared.Stored, prepared.Remote, currentLease);
+
+        // No version is left if the sender has only a delete whose tombstone this site has already removed.
+        var hasNoVersion = merged.Versions.Newest is null;
+        if (hasNoVersion || HaveSameState(merged, before))
+        {
+            return false;
+        }
+
+        // A record is not sent to its Sender. So name that site if it has exactly this record already.
+        var record = HaveSameState(merged, received) ? merged with { Sender = sender } : merged;
+        SharedRows.Store(rows, recordKey, record, before.Versions);
+        StoreVisibleRow(before.Versions, record, currentLease, keepsLease);
+        return true;
+    }
+
+    private static bool HaveSameState(SharedRecord one, SharedRecord other) =>
+        one.Versions.IsSame(other.Versions) && one.Expiries.IsSame(other.Expiries);
+
+    /// <summary>Makes the version vectors of both records comparable. Null if the merge must be skipped.</summary>
+    /// <remarks>
+    /// Each site removes (folds) unused writer ids from its vectors on its own schedule. So either vector may lack
+    /// entries that the other still has.
+    /// </remarks>
+    private (SharedRecord Stored, SharedRecord Remote)? PrepareRecords(SharedRecord stored, SharedRecord received)
+    {
+        // The merge must not bring back the entries that this site has removed.
+        var mayLackOrigins = MayLackOrigins(stored, received);
+        var remote = mayLackOrigins ? WithoutFoldedOrigins(received, stored) : received;
+        if (MustSkipForNow(stored, remote))
+        {
+            return null;
+        }
+
         if (mayLackOrigins)
         {
-            // Each vector gets back the writes that its row has replaced but no longer lists, or those would look
-            // concurrent. "local" keeps the vector as stored, so that step 4 notices the difference.
+            // A write that a row has replaced would look concurrent if its entry is gone, so put such entries back.
             stored = CoverTombstone(CoverFoldedVersions(stored, remote), remote);
             remote = CoverTombstone(remote, stored);
         }
 
-        var currentLease = row?.Lease ?? 0;
+        return (stored, remote);
+    }
+
+    /// <summary>Computes the merged record, and stores the versions that lose.</summary>
+    /// <param name="local">The local versions, with their vector as it is on disk.</param>
+    /// <param name="stored">The local record, after <c>PrepareRecords</c>.</param>
+    /// <param name="remote">The other site's record, after <c>PrepareRecords</c>.</param>
+    /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
+    /// <returns>The record, and whether the row stays on that lease, whatever its expiry says.</returns>
+    private (SharedRecord Record, bool KeepsLease) Merge(
+        RowVersions local,
+        SharedRecord stored,
+        SharedRecord remote,
+        long currentLease
+    )
+    {
         var localExpiries = ExpiriesOf(stored, currentLease);
         var expiries = localExpiries.With(remote.Expiries);
 
@@ -107,31 +151,11 @@ internal readonly partial struct RowMerge(
             (result, duplicates) = ApplyConflictRule(local, result, expiries);
         }
 
-        // 3. Decide when the remaining versions expire. keepsLease is for a lease whose end only this site knows, such
-        // as a client's. A row with a deadline gets its lease in StoreVisibleRow.
+        // 3. Decide when the remaining versions expire.
         expiries = expiries.RetainOnly(result);
         var keepsLease = TryKeepLease(currentLease, local, localExpiries, result, ref expiries);
         expiries = WithExpiredWrites(expiries, result, stored, remote);
-
-        // 4. Store the record and the row. No version is left if the sender has only a delete that is forgotten here.
-        var hasNoVersion = result.Newest is null;
-        if (hasNoVersion || (result.IsSame(local) && expiries.IsSame(stored.Expiries)))
-        {
-            return false;
-        }
-
-        // A record that is exactly what the sender has need not be sent back to it, so it names that site as its
-        // Sender. With 0 it is sent to all sites.
-        var equalsReceived = result.IsSame(received.Versions) && expiries.IsSame(received.Expiries);
-        var record = new SharedRecord(key, result)
-        {
-            Sender = equalsReceived ? sender : 0,
-            Expiries = expiries,
-            Agreed = duplicates,
-        };
-        SharedRows.Store(rows, recordKey, record, local);
-        StoreVisibleRow(local, record, currentLease, keepsLease);
-        return true;
+        return (new SharedRecord(key, result) { Expiries = expiries, Agreed = duplicates }, keepsLease);
     }
 
     /// <summary>

@@ -8,10 +8,12 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// The part of a shared table's definition that the state machine needs to apply entries. It also keeps
-/// <see cref="Forgotten"/>: one version vector for the whole table, which stands in for two things that were removed to
-/// save space. Those are tombstones that all sites have, and the entries of ended origins in rows' vectors. An origin
-/// is a writer id, and has ended once its site has written under a later one.
+/// The part of a shared table's definition that the state machine needs to apply entries.
+/// <para>
+/// It also keeps <see cref="Forgotten"/>: one version vector for the whole table, which remembers the writes whose
+/// metadata was removed to save space. A vector has the last write of each origin (writer id). Two things are removed:
+/// tombstones that all sites have, and, from rows' vectors, the origins that a site no longer uses (ended origins).
+/// </para>
 /// </summary>
 internal sealed class SharedTable(string name)
 {
@@ -22,8 +24,7 @@ internal sealed class SharedTable(string name)
     private const int MaxForgottenOrigins = 10_000;
 
     /// <summary>
-    /// The first page format of sites that can merge a row whose vector lacks its ended origins. They look for those in
-    /// the table's vector instead.
+    /// The first format of replication responses (pages) whose sites can merge a row that lacks its ended origins.
     /// </summary>
     private const int PagesWithFolds = 4;
 
@@ -123,16 +124,22 @@ internal sealed class SharedTable(string name)
             return forgotten;
         }
 
-        // Leave out the origins that have ended in the table's vector. The new write may end one more: the origin that
-        // this site has used before. To find that, add the write to the vector, with a time of at least 1, because a
-        // vector reads 0 as no write.
-        _forgottenNotEnded ??= WithoutEnded(forgotten, EndedOrigins.In(forgotten));
-        var written = _forgottenNotEnded.With(Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
-        var seen = WithoutEnded(_forgottenNotEnded, EndedOrigins.In(written));
+        var seen = WithoutEndedOrigins(forgotten, Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
         var isShorter = seen.Origins.Length < forgotten.Origins.Length;
         return isShorter && DoOthersAccept(rows, shared, PagesWithFolds) ? seen : forgotten;
+    }
 
-        static VersionVector WithoutEnded(VersionVector all, VersionVector ended) =>
+    /// <summary>The table's vector without the origins that have ended, or that a new write ends.</summary>
+    /// <remarks>
+    /// For example, {A1: 3, A2: 5, B: 4} loses A1, because site A has gone on to the origin A2. If the new write is by
+    /// A3, it loses A2 too. The write's time must be at least 1, because a vector reads 0 as no write.
+    /// </remarks>
+    private VersionVector WithoutEndedOrigins(VersionVector forgotten, Stamp newWrite)
+    {
+        _forgottenNotEnded ??= Without(forgotten, EndedOrigins.SupersededIn(forgotten));
+        return Without(_forgottenNotEnded, EndedOrigins.SupersededIn(_forgottenNotEnded.With(newWrite)));
+
+        static VersionVector Without(VersionVector all, VersionVector ended) =>
             ended.Origins.IsEmpty ? all : all.Where(write => !ended.Has(write));
     }
 
@@ -147,7 +154,8 @@ internal sealed class SharedTable(string name)
     /// <remarks>The cache is not rolled back, so the transaction must be one that can't fail any more.</remarks>
     public void Forget(Overlay rows, SharedTables shared, VersionVector seen)
     {
-        // Older merge rules store even an unchanged vector, and have no limit. Their entries must keep that effect.
+        // Before version 4, the merge rules store even an unchanged vector, and have no limit. Log entries from then
+        // must keep that effect.
         if (shared.UsesRulesV4 && Forgotten(rows).Covers(seen))
         {
             return;

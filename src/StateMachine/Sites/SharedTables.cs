@@ -26,7 +26,7 @@ internal sealed class SharedTables
 
     /// <summary>
     /// The writer id of this site's writes; 0 before it has one. It is usually the site's id. After a restart of all
-    /// nodes, a spare origin replaces that until the site has caught up with the others.
+    /// nodes, the site may have lost writes. So it uses a temporary id (a spare origin) until it has caught up.
     /// </summary>
     public ulong Origin { get; private set; }
 
@@ -127,28 +127,29 @@ internal sealed class SharedTables
         UsesRulesV2 = false;
         UsesRulesV3 = false;
         UsesRulesV4 = false;
-        if (!row.IsEmpty)
+        if (row.IsEmpty)
         {
-            var reader = new Utf8JsonReader(row);
-            using var json = JsonDocument.ParseValue(ref reader);
-            _name = json.RootElement.GetProperty("name").GetString();
-
-            // "rules" is the version of the merge rules; without it, the version is 1.
-            UsesRulesV2 = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
-            UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
-            UsesRulesV4 = UsesRulesV2 && rules.GetInt32() >= 4;
-
-            // The member "origin" is there only while the site does not write under its id.
-            UsesSpareOrigin = json.RootElement.TryGetProperty("origin", out var spare);
-            var origin = UsesSpareOrigin ? spare : json.RootElement.GetProperty("id");
-            Origin = SiteNames.ParseOrigin(origin.GetString()!);
-
-            // If the site can't safely go back to its former origin, it makes the spare one its usual origin for good.
-            // That must not count as spare, or OriginLimit would reject writes forever. Before version 4 of the merge
-            // rules it did count, and those entries must keep their effect.
-            var isUsual =
-                json.RootElement.TryGetProperty("usualOrigin", out var usual) && usual.ValueEquals(origin.GetString());
-            UsesSpareOrigin &= !(UsesRulesV4 && isUsual);
+            return;
         }
+
+        var reader = new Utf8JsonReader(row);
+        using var json = JsonDocument.ParseValue(ref reader);
+        var site = json.RootElement;
+        _name = site.GetProperty("name").GetString();
+
+        var rulesVersion = site.TryGetProperty("rules", out var rules) ? rules.GetInt32() : 1;
+        UsesRulesV2 = rulesVersion >= 2;
+        UsesRulesV3 = rulesVersion >= 3;
+        UsesRulesV4 = rulesVersion >= 4;
+
+        // The member "origin" is there only while the site does not write under its id.
+        var hasOtherOrigin = site.TryGetProperty("origin", out var other);
+        var origin = (hasOtherOrigin ? other : site.GetProperty("id")).GetString()!;
+        Origin = SiteNames.ParseOrigin(origin);
+
+        // A site that can't safely go back to its former origin keeps the spare one for good, as its "usualOrigin".
+        // From version 4 of the merge rules on, that is no longer spare, or OriginLimit would reject writes forever.
+        var isUsual = site.TryGetProperty("usualOrigin", out var usual) && usual.ValueEquals(origin);
+        UsesSpareOrigin = hasOtherOrigin && !(UsesRulesV4 && isUsual);
     }
 }

@@ -6,9 +6,10 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>The kinds of <see cref="SiteChange"/>, as they are numbered between sites and in entries.</summary>
 /// <remarks>
-/// The numbers are stored in logs and sent in pages, so they must not change. A "record" below is the change's payload,
-/// <see cref="SiteChange.Record"/>. A page is a response in which a site sends changes, and a link is the task that
-/// requests pages and proposes their changes to the local log. Release 0.2.0 does not know the kinds from 75 on.
+/// A site sends its changes in responses (pages), and the receiver's link (the task that requests them) proposes them
+/// to its own log. A page comes either from the sender's change log, or from a full copy of a table, as when the
+/// sharing begins. A "record" below is the change's payload, <see cref="SiteChange.Record"/>.
+/// <para>The numbers are stored and sent, so they must not change. Release 0.2.0 knows none from 75 on.</para>
 /// </remarks>
 public enum SiteChangeKind : byte
 {
@@ -19,8 +20,7 @@ public enum SiteChangeKind : byte
     Row = 1,
 
     /// <summary>
-    /// The record has one version that lost a conflict, which is stored as lost. A page uses this kind for a table copy
-    /// and for the sender's log alike. The receiving link may turn the latter into <c>JustLost</c>.
+    /// The record has one version that lost a conflict. It is stored in <c>$conflicts</c>, where users can read it.
     /// </summary>
     Lost = 2,
 
@@ -31,9 +31,8 @@ public enum SiteChangeKind : byte
     Forget = 3,
 
     /// <summary>
-    /// A <c>Lost</c> that has just lost at the other site, and so came from its log, not a table copy. It is
-    /// skipped if the local row has seen that version and has since replaced it. The receiving link assigns this kind,
-    /// so it occurs only in a cluster's own entries.
+    /// A <c>Lost</c> from the sender's change log. It is skipped if the local row has since replaced that version. The
+    /// receiving link assigns this kind, so it occurs only in a cluster's own entries.
     /// </summary>
     JustLost = 75,
 
@@ -50,9 +49,8 @@ public enum SiteChangeKind : byte
     Replaced = 77,
 
     /// <summary>
-    /// A <c>Lost</c> that the other site got in a table copy from a third site. A copy sends the lost versions after
-    /// the rows, so the local row has usually replaced this version already. A <c>JustLost</c> would then be skipped,
-    /// but this kind is stored.
+    /// A <c>Lost</c> that the sender itself got in a table copy from a third site. It is always stored. As a
+    /// <c>JustLost</c> it would usually be skipped, because a copy sends the rows that replaced it first.
     /// </summary>
     CopiedLost = 78,
 

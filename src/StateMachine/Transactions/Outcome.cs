@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>What a transaction did. Rejections are results; exceptions are for broken code.</summary>
+/// <summary>What a transaction did. A rejection or a failure is an outcome too, and never an exception.</summary>
 /// <param name="Revision">The store's revision after the transaction: its own when it changed something.</param>
 public abstract record Outcome(long Revision)
 {
@@ -39,7 +39,7 @@ public abstract record Outcome(long Revision)
         : Outcome(Revision);
 
     /// <summary>The writer does not hold a lock that it named, or that guards what it wrote: nothing changed.</summary>
-    /// <param name="Fence">The fence of the present holder; 0 when there is none.</param>
+    /// <param name="Fence">The number of the present holder's grant; 0 when nobody holds the lock.</param>
     public sealed record Fenced(long Revision, string Lock, long Fence) : Outcome(Revision);
 
     /// <summary>The request was already applied under the same idempotency key: nothing changed.</summary>
