@@ -32,11 +32,15 @@ internal sealed partial class Rebuild(
     ILogger logger
 ) : IAsyncDisposable
 {
+    // The special values of LostUpTo.
+    private const long NothingLost = 0;
+    private const long LossUnknown = long.MaxValue;
+
     private readonly TaskCompletionSource _termKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private volatile bool _isComplete = storage.RebuildReason is null;
     private volatile bool _isNew = storage.IsNew;
-    private long _lostUpTo = storage.RebuildReason is null && !storage.IsNew ? 0 : long.MaxValue;
+    private long _lostUpTo = storage.RebuildReason is null && !storage.IsNew ? NothingLost : LossUnknown;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Whether the rebuild is complete or was not needed: this node has all that it acknowledged.</summary>
@@ -72,9 +76,9 @@ internal sealed partial class Rebuild(
     public string? Reason => _isComplete ? null : storage.RebuildReason;
 
     /// <summary>
-    /// The revision up to which the node may have lost acknowledged data that the leader does not refill: its replicas
-    /// of tables without a leader. It is 0 for none, and <see cref="long.MaxValue"/> while unknown, until the node has
-    /// caught up.
+    /// For tables without a leader, whose replicas the log does not refill: the revision up to which this node may have
+    /// lost writes that it acknowledged. It is 0 if nothing was lost, and <see cref="long.MaxValue"/> until the node
+    /// has caught up. From then on it is the revision at which it did.
     /// </summary>
     public long LostUpTo => Volatile.Read(ref _lostUpTo);
 
@@ -194,7 +198,9 @@ internal sealed partial class Rebuild(
         try
         {
             await progress.Applied.WaitAsync(readIndex.LastIndex, expiry.Token);
-            Persistent.AssumeVotedFor(leader.Id); // Its vote in this term may be forgotten, too.
+
+            // This node may have voted in this term and forgotten it. Record a vote, so that it can't give a second.
+            Persistent.AssumeVotedFor(leader.Id);
             return true;
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)

@@ -6,8 +6,13 @@ using RaftCluster.Node.Consensus.Voting;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// Shows <see cref="HandOverRules"/> what the leader knows of the voters, and hands over as they decide.
+/// Passes the leadership to another voter without an operator's request: to one of a higher priority, or because this
+/// node's disk is low. It collects what the leader knows of the voters, <see cref="HandOverRules"/> choose the
+/// successor, and this class starts the transfer.
 /// </summary>
+/// <param name="health">Tells which members respond, and which are caught up.</param>
+/// <param name="persistent">Knows the term in which this node leads.</param>
+/// <param name="now">Returns the time since the node's start.</param>
 internal sealed partial class AutomaticHandOver(
     ConsensusOptions options,
     MembershipRules health,
@@ -21,9 +26,10 @@ internal sealed partial class AutomaticHandOver(
 {
     private readonly HandOverRules _rules = new(options.HandOverAfter);
 
-    /// <summary>Called periodically while this node leads.</summary>
+    /// <summary><see cref="MembershipManager"/> calls this periodically while this node leads.</summary>
     public async Task CheckAsync(MembershipView view, CancellationToken cancellation)
     {
+        // Do nothing if only operators choose leaders, or while a change of the members is not committed.
         if (
             options.Failover == FailoverMode.Manual
             || !view.IsCommitted
@@ -34,8 +40,17 @@ internal sealed partial class AutomaticHandOver(
         }
 
         VoterView[] others = [.. view.Current.Voters.Where(voter => voter.Id != self.Id).Select(ViewOf)];
+
+        // A voter's reach is how many of the other voters respond to it. The followers report theirs to the leader.
         var reach = others.Count(voter => health.Responds(view, voter.Id));
-        var leader = new VoterView(self.Id, self.Priority, IsHealthy: true, log.LastIndex, options.IsLow, reach);
+        var leader = new VoterView(
+            self.Id,
+            self.Priority,
+            IsHealthy: true,
+            Match: log.LastIndex,
+            IsDiskLow: options.IsLow,
+            Reach: reach
+        );
         if (_rules.ChooseSuccessor(persistent.LeaderTerm, leader, others, now()) is { } successor)
         {
             Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node's disk is low" : "it has a higher priority");

@@ -17,10 +17,10 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <param name="self">This node's name.</param>
 /// <param name="raft">The Raft library's node.</param>
 /// <param name="replicator">Replicates the log while this node leads.</param>
-/// <param name="persistent">Knows the term this node leads in.</param>
-/// <param name="progress">How far it is committed.</param>
-/// <param name="configurations">The configurations in it.</param>
-/// <param name="peers">The members.</param>
+/// <param name="persistent">Knows the term in which this node leads.</param>
+/// <param name="progress">How far the log is committed and applied.</param>
+/// <param name="configurations">The lists of members that the log has.</param>
+/// <param name="peers">The connections to the other members.</param>
 /// <param name="rules">Decide which changes are allowed.</param>
 /// <param name="adopt">Makes the library use a configuration; the newest in the log when null.</param>
 /// <param name="handOver">Hands the leadership over.</param>
@@ -74,24 +74,9 @@ internal sealed partial class MembershipChanges(
             var newest = configurations.Newest(log);
             return new MembershipView(
                 newest.Configuration,
-                newest.Index <= progress.Committed,
-                self,
-                id =>
-                {
-                    if (peers.Find(id) is not { } peer)
-                    {
-                        // A node without a connection has never responded, and lacks the whole log.
-                        return new MemberHealth(LastContact: null, Lag: log.LastIndex, Match: 0);
-                    }
-
-                    // The last index of this leader's log that the member has on its disk.
-                    var match = peer.MatchIndex(term);
-                    return new MemberHealth(peer.LastContact, Lag: Math.Max(0, log.LastIndex - match), match)
-                    {
-                        IsRecovering = peer.Recovery != RecoveryStage.Done,
-                        HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
-                    };
-                }
+                IsCommitted: newest.Index <= progress.Committed,
+                Leader: self,
+                HealthOf: id => HealthOf(id, term)
             )
             {
                 // A member reports both when its connection (Link) opens. Until then, assume that it supports neither.
@@ -157,6 +142,23 @@ internal sealed partial class MembershipChanges(
 
     /// <summary>Called when this node was elected.</summary>
     public void OnElected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
+
+    private MemberHealth HealthOf(string id, long term)
+    {
+        if (peers.Find(id) is not { } peer)
+        {
+            // A node without a connection has never responded, and lacks the whole log.
+            return new MemberHealth(LastContact: null, Lag: log.LastIndex, Match: 0);
+        }
+
+        // The last index of this leader's log that the member has on its disk.
+        var match = peer.MatchIndex(term);
+        return new MemberHealth(peer.LastContact, Lag: Math.Max(0, log.LastIndex - match), match)
+        {
+            IsRecovering = peer.Recovery != RecoveryStage.Done,
+            HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
+        };
+    }
 
     /// <summary>
     /// Decides on a change. A rejection due to a member's state is retried briefly if the next heartbeat may change
@@ -289,7 +291,8 @@ internal sealed partial class MembershipChanges(
         Task replication;
         try
         {
-            // A leader that is cut off would leave an entry behind whose outcome nobody knows.
+            // First have a majority confirm this leader. One that is cut off would append an entry whose outcome nobody
+            // knows.
             var confirming = replicator.Current?.ConfirmAsync(progress.Committed);
             if (confirming is null || !await confirming.WaitAsync(cancellation))
             {

@@ -3,9 +3,13 @@ using RaftCluster.Node.Consensus.Writes;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// The leader's automatic membership work: it gives a new cluster its state version, keeps the learners' feeds (the
-/// tasks that replicate the log to them) running, promotes a learner that has been caught up for a while, and hands
-/// over to a voter that should lead.
+/// Runs the membership work that needs no operator, on a timer. While this node leads, it:
+/// <list type="bullet">
+/// <item>keeps the log flowing to each member, and for a while to removed ones (<see cref="RemovalNotices"/>);</item>
+/// <item>sets a new cluster's state version, the newest format of log entries that may be written;</item>
+/// <item>promotes a learner to a voter once it has been caught up for a while;</item>
+/// <item>hands the leadership to a voter that should lead instead.</item>
+/// </list>
 /// </summary>
 internal sealed partial class MembershipManager(
     MembershipChanges changes,

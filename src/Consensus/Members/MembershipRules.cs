@@ -73,6 +73,10 @@ internal abstract record MembershipDecision
 /// </summary>
 /// <param name="contactTimeout">How long a member may be silent before it counts as unreachable.</param>
 /// <param name="maxLag">How many entries a member may lack and still count as caught up.</param>
+/// <remarks>
+/// A configuration also has the cluster's state version: the newest format of log entries that a leader may write. So
+/// raising it, after all nodes were upgraded, is decided here too.
+/// </remarks>
 internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 {
     /// <summary>
@@ -125,21 +129,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return (change, existing) switch
         {
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-            // A joining node takes the place of the placeholder that was added for its address.
-            (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideAddition(
-                view with
-                {
-                    Current = view.Current.Without(placeholder.Id),
-                },
-                placeholder with
-                {
-                    Member = add.Member,
-                }
-            ),
-            (MemberChange.Add add, null) => DecideAddition(
-                view,
-                new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)
-            ),
+            (MemberChange.Add add, null) => DecideNewName(view, add),
             (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
             (MemberChange.Add add, { } other) => Reject(
                 MembershipRejection.MemberExists,
@@ -227,8 +217,11 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// Draws the random number that identifies a new cluster's history. Its lowest bit records whether it is logged
     /// before the first write, because only then may session tokens include it.
     /// </summary>
-    private static ulong NewOrigin(MembershipView view, bool precedesWrites) =>
-        precedesWrites ? view.DrawOrigin() | 1 : view.DrawOrigin() & ~1UL;
+    private static ulong NewOrigin(MembershipView view, bool precedesWrites)
+    {
+        const ulong precedesWritesBit = 1;
+        return precedesWrites ? view.DrawOrigin() | precedesWritesBit : view.DrawOrigin() & ~precedesWritesBit;
+    }
 
     /// <summary>Rejects a state version, and names the members that can't apply it.</summary>
     private static MembershipDecision.Reject RejectTooOld(MembershipView view, int version)
@@ -245,6 +238,18 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             MembershipRejection.MembersTooOld,
             $"not all members can apply entries of version {version}: {string.Join(", ", behind)}"
         );
+    }
+
+    /// <summary>A new node joins as a learner, or takes the place of the placeholder for its address.</summary>
+    private static MembershipDecision DecideNewName(MembershipView view, MemberChange.Add add)
+    {
+        if (FindPlaceholder(view, add.Member) is not { } placeholder)
+        {
+            return DecideAddition(view, new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion));
+        }
+
+        var withoutPlaceholder = view with { Current = view.Current.Without(placeholder.Id) };
+        return DecideAddition(withoutPlaceholder, placeholder with { Member = add.Member });
     }
 
     /// <summary>
@@ -292,21 +297,24 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             ? DecideVoterChange(view, gone, view.Current.Without(gone.Id))
             : new MembershipDecision.Propose(view.Current.Without(gone.Id));
 
-    private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
+    /// <summary>Returns the member with the fields that the request sets.</summary>
+    private static ConfiguredMember WithChanges(ConfiguredMember old, MemberChange.Alter alter)
     {
+        var member = old.Member with { Url = alter.Url ?? old.Member.Url, Peer = alter.Peer ?? old.Member.Peer };
+
         // A demoted voter gets manual promotion by default, or the leader would promote it again at once.
-        var altered = new ConfiguredMember(
-            old.Member with
-            {
-                Url = alter.Url ?? old.Member.Url,
-                Peer = alter.Peer ?? old.Member.Peer,
-            },
-            alter.Role ?? old.Role,
-            alter.Promotion ?? (alter.Role == MemberRole.Learner && old.IsVoter ? Promotion.Manual : old.Promotion)
-        )
+        var isDemotion = alter.Role == MemberRole.Learner && old.IsVoter;
+        var promotion = alter.Promotion ?? (isDemotion ? Promotion.Manual : old.Promotion);
+        return new ConfiguredMember(member, alter.Role ?? old.Role, promotion)
         {
             AssignedPriority = alter.Priority ?? old.AssignedPriority,
         };
+    }
+
+    /// <summary>Decides on a change of a member's addresses, priority or role.</summary>
+    private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
+    {
+        var altered = WithChanges(old, alter);
         if (altered == old)
         {
             return new MembershipDecision.Nothing();
@@ -320,11 +328,10 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         var next = view.Current.With(altered);
         if (next.HasPriorities && next.StateVersion < EntryFormats.OfPriorities)
         {
-            // A new cluster must get its first version by DecideRaise, which also draws its origin.
-            if (
-                view.CommonStateVersion < EntryFormats.OfPriorities
-                || next.StateVersion == ClusterConfiguration.Undecided
-            )
+            // Older releases can't read priorities, so the first one also raises the state version. A new cluster must
+            // get its first version from DecideRaise instead, which also draws its origin.
+            var isNewCluster = next.StateVersion == ClusterConfiguration.Undecided;
+            if (view.CommonStateVersion < EntryFormats.OfPriorities || isNewCluster)
             {
                 return RejectTooOld(view, EntryFormats.OfPriorities);
             }
@@ -332,6 +339,17 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             next = next.WithStateVersion(EntryFormats.OfPriorities);
         }
 
+        return DecideRole(view, old, altered, next);
+    }
+
+    /// <summary>Checks whether an altered member may gain or lose its vote.</summary>
+    private MembershipDecision DecideRole(
+        MembershipView view,
+        ConfiguredMember old,
+        ConfiguredMember altered,
+        ClusterConfiguration next
+    )
+    {
         // The voters stay the same, so no majority is affected.
         if (altered.IsVoter == old.IsVoter)
         {
@@ -341,7 +359,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         // A demotion.
         if (!altered.IsVoter)
         {
-            return DecideVoterChange(view, old, next);
+            return DecideVoterChange(view, leaving: old, next);
         }
 
         // A promotion. The learner must have caught up, because commits may depend on it from now on.

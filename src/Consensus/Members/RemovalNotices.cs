@@ -37,20 +37,16 @@ internal sealed class RemovalNotices(
     }
 
     /// <summary>
-    /// Closes the links to former members that need no notification any more, or can't get one. A leader then starts
-    /// the streams that are missing. Called periodically.
+    /// Closes the links to former members that need no notification any more, or can't get one. On a leader, it also
+    /// starts to replicate the log to each member that has no stream of entries yet. Called periodically.
     /// </summary>
     public void Refresh()
     {
         var leadership = replicator.Current;
         foreach (var (peer, since) in _formerMembers)
         {
-            // Only a leader notifies, and not itself. A name that is still in the table has only changed its address.
-            var needsNotice =
-                peer.StreamIn(leadership?.Term ?? 0) is { } stream
-                && peers.Find(peer.Member.Id) is null
-                && !KnowsOfRemoval(stream);
-            if ((!needsNotice || time.GetElapsedTime(since) > _timeout) && _formerMembers.TryRemove(peer, out _))
+            var isDone = !NeedsNotice(peer, leadership?.Term ?? 0) || time.GetElapsedTime(since) > _timeout;
+            if (isDone && _formerMembers.TryRemove(peer, out _))
             {
                 peer.Close();
             }
@@ -65,6 +61,19 @@ internal sealed class RemovalNotices(
         {
             peer.Close();
         }
+    }
+
+    // Whether this node should go on sending entries to a former member. leaderTerm is 0 unless this node leads.
+    private bool NeedsNotice(PeerMember peer, long leaderTerm)
+    {
+        // Only a leader has a stream of entries to the member, and it has none to itself.
+        if (peer.StreamIn(leaderTerm) is not { } stream)
+        {
+            return false;
+        }
+
+        // A name that is still among the peers was not removed, and has only changed its address.
+        return peers.Find(peer.Member.Id) is null && !KnowsOfRemoval(stream);
     }
 
     // The member knows that the newest configuration is committed, and that one does not list it.

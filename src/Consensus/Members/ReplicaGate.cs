@@ -9,9 +9,15 @@ namespace RaftCluster.Node.Consensus.Members;
 /// counts as dead, so that rows which only it has are lost.
 /// </summary>
 /// <remarks>
-/// One call waits only a few seconds, and the caller retries until the rows have moved. A member that was alive during
-/// an earlier attempt is "leaving". If it falls silent, it may only be restarting, so only an operator can declare it
-/// dead.
+/// One call waits only a few seconds, and the caller retries until the rows have moved. A member that is to be removed
+/// is in one of these states:
+/// <code>
+/// alive    It responds. The removal waits until it has handed its rows over.
+/// leaving  It was alive during an earlier attempt. If it is silent now, it may only be restarting, so the removal
+///          goes on waiting.
+/// dead     It is not leaving, has been silent for some seconds, and nothing listens at its address. Or it is silent,
+///          and an operator has declared it dead. The removal does not wait for its rows.
+/// </code>
 /// </remarks>
 internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 {
@@ -134,7 +140,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         $"{id} did not respond, and was removed without a hand-over. Writes to tables without a leader that only {id} "
         + "has, such as those with w=1, are lost";
 
-    /// <summary>Asks the replicas to prepare, and returns why the change must wait, or null.</summary>
+    /// <summary>Has the replicas move the rows for a change, and returns why it must still wait, or null.</summary>
     private static async ValueTask<RemovalWait?> PrepareAsync(
         IReplicaHandler handler,
         MemberChange change,
@@ -189,8 +195,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return false;
         }
 
-        // It has been silent long enough. That suffices if no rows can be lost: it only loses its vote, and delivers
-        // its rows later, or the cluster has no such tables, or it is no member any more.
+        // It has been silent long enough. That suffices if no rows can be lost. A member that only loses its vote can
+        // still deliver its rows later, and a cluster without such tables has none.
         var mayLoseRows = change is MemberChange.Remove && handler.HasTables;
         if (!mayLoseRows || view.Current.Find(change.Id) is not { } member)
         {

@@ -3,7 +3,8 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// A small file of the data folder that says that this node is drained: a restart does not end its maintenance.
+/// A small file in the data folder that exists while an operator has drained this node for maintenance. A drained node
+/// leads only if no other can. The file keeps it drained across a restart.
 /// </summary>
 /// <param name="data">The data folder.</param>
 internal sealed class DrainMark(IDisk disk, string data)

@@ -6,7 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// A small file in the data folder that records the index, term and time of the cluster's first write.
+/// A small file in the data folder that records the index, term and time of the cluster's first write: the first log
+/// entry with a command for the rows. Entries before it, such as lists of members, are no writes.
 /// </summary>
 /// <remarks>
 /// Two clusters can have the same id and different histories. For example, A has writes since 10:00, while B and C lose
@@ -44,11 +45,7 @@ internal sealed class FirstWrite
             return;
         }
 
-        // The record belongs to this log if the log has its entry, or has been compacted beyond it.
-        if (
-            Decode(bytes) is { } recorded
-            && (recorded.Index < log.FirstIndex || log.TermAt(recorded.Index) == recorded.Term)
-        )
+        if (Decode(bytes) is { } recorded && BelongsTo(log, recorded))
         {
             _recorded = recorded;
             return;
@@ -152,6 +149,10 @@ internal sealed class FirstWrite
         }
     }
 
+    /// <summary>Whether the log has the recorded entry, or has been compacted beyond it.</summary>
+    private static bool BelongsTo(IRaftLog log, WriteRecord recorded) =>
+        recorded.Index < log.FirstIndex || log.TermAt(recorded.Index) == recorded.Term;
+
     private void Write(WriteRecord recorded)
     {
         _recorded = recorded;
@@ -167,7 +168,7 @@ internal sealed class FirstWrite
         }
         catch (DiskException)
         {
-            // Without the file this node knows less, but nothing wrong.
+            // The file only adds a safeguard. Without it, a restart forgets the first write, but learns nothing false.
         }
     }
 

@@ -1,5 +1,4 @@
 namespace RaftCluster.Node.Consensus.Snapshots;
 
-/// <summary>The position of an entry in the log.</summary>
-/// <param name="Index">An entry's index.</param>
+/// <summary>Identifies an entry of the Raft log by its index and its term.</summary>
 internal readonly record struct LogPosition(long Index, long Term);

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <param name="Length">Its length in bytes.</param>
 internal readonly record struct SnapshotFile(string Name, long Length);
 
-/// <summary>Describes a snapshot: its files, and its position in the history.</summary>
+/// <summary>Describes a snapshot: its files, and its position in the log. A leader sends it before the files.</summary>
 /// <param name="Id">A random id, so that a partial transfer is never continued with a different snapshot.</param>
 /// <param name="Position">The applied position of its rows.</param>
 /// <param name="Files">Its files, in the order they are sent.</param>
@@ -25,6 +25,12 @@ internal sealed record SnapshotManifest(
     // The id; the index, term, revision and time; the state hash; the number of files.
     private const int FixedLength = 16 + (4 * 8) + 16 + 8;
     private const int MaximumNameLength = 128;
+
+    // What each file takes besides its name: the name's length, and the file's size.
+    private const int BytesPerFile = 1 + sizeof(long);
+
+    // What precedes the configuration's bytes: its index, its term and its length.
+    private const int ConfigurationHeaderLength = (2 * sizeof(long)) + sizeof(uint);
 
     /// <summary>The length of all files together, in bytes.</summary>
     public long Bytes => Files.Sum(file => file.Length);
@@ -43,10 +49,8 @@ internal sealed record SnapshotManifest(
     {
         var names = Files.Select(file => Encoding.UTF8.GetBytes(file.Name)).ToArray();
         var configuration = ConfigurationCodec.Encode(Configuration.Configuration);
-
-        // After the fixed part comes each file (its name's length, name and size), and then the configuration (index,
-        // term, length and bytes).
-        var bytes = new byte[FixedLength + names.Sum(name => 1 + name.Length + 8) + 8 + 8 + 4 + configuration.Length];
+        var filesLength = names.Sum(name => BytesPerFile + name.Length);
+        var bytes = new byte[FixedLength + filesLength + ConfigurationHeaderLength + configuration.Length];
         var writer = new SpanWriter(bytes);
         writer.Hash(Id);
         writer.I64(Position.Index);
@@ -81,8 +85,10 @@ internal sealed record SnapshotManifest(
         var time = reader.I64();
         var position = new AppliedPosition(index, term, revision, reader.Hash(), time);
         var count = reader.I64();
-        // Each file takes at least 10 bytes: the length of its name, one letter, and its size.
-        if (index < 1 || term < 1 || count < 1 || count > reader.Remaining / 10)
+
+        // Each file's name has at least one letter.
+        var maxCount = reader.Remaining / (BytesPerFile + 1);
+        if (index < 1 || term < 1 || count < 1 || count > maxCount)
         {
             throw new InvalidDataException($"a snapshot of {count} files at entry {index} of term {term}");
         }

@@ -216,28 +216,14 @@ internal sealed partial class SnapshotSender(
     )
     {
         var manifest = copy.Manifest;
-        var fileNumber = requested.File;
-        if (
-            fileNumber < 0
-            || fileNumber >= manifest.Files.Length
-            || requested.Offset < 0
-            || requested.Offset > manifest.Files[fileNumber].Length
-        )
-        {
-            throw new SnapshotRejectedException(
-                $"{to.Id} wants byte {requested.Offset} of file {fileNumber}, which the snapshot has not"
-            );
-        }
-
+        RequireValidPosition(manifest, requested);
+        var lastReply = requested;
         var inFlight = new Queue<(Task<SnapshotReply> Reply, int Length)>();
         try
         {
-            for (
-                var offset = requested.Offset;
-                fileNumber < manifest.Files.Length;
-                (fileNumber, offset) = (fileNumber + 1, 0)
-            )
+            for (var fileNumber = requested.File; fileNumber < manifest.Files.Length; fileNumber++)
             {
+                var offset = fileNumber == requested.File ? requested.Offset : 0;
                 var (name, fileLength) = manifest.Files[fileNumber];
                 using var file = File.OpenHandle(Path.Combine(copy.Folder, name));
 
@@ -249,34 +235,45 @@ internal sealed partial class SnapshotSender(
                     var frame = ReadChunkFrame(file, manifest.Id, fileNumber, offset, length, term);
                     inFlight.Enqueue((CallAsync(frame, term, _chunkLimit, token), length));
                     offset += length;
-                    await TakeRepliesAsync(leave: WindowChunks - 1);
+                    await TakeRepliesAsync(maxInFlight: WindowChunks - 1);
                 } while (offset < fileLength);
             }
 
-            await TakeRepliesAsync(leave: 0);
-            return requested;
+            await TakeRepliesAsync(maxInFlight: 0);
+            return lastReply;
         }
         finally
         {
-            // After a failure, the next transfer must not begin among these chunks.
+            // After a failure, wait for the chunks in flight, so that the next transfer does not mix with them.
             await ((Task)Task.WhenAll(inFlight.Select(chunk => chunk.Reply))).ConfigureAwait(
                 ConfigureAwaitOptions.SuppressThrowing
             );
         }
 
         // Takes the replies that have arrived, and waits for more until few enough chunks are in flight.
-        async Task TakeRepliesAsync(int leave)
+        async Task TakeRepliesAsync(int maxInFlight)
         {
-            while (inFlight.TryPeek(out var oldest) && (oldest.Reply.IsCompleted || inFlight.Count > leave))
+            while (inFlight.TryPeek(out var oldest) && (oldest.Reply.IsCompleted || inFlight.Count > maxInFlight))
             {
-                requested = await inFlight.Dequeue().Reply;
+                lastReply = await inFlight.Dequeue().Reply;
                 measures.SnapshotBytesSent.Add(oldest.Length);
                 Progress = new SnapshotProgress(
                     manifest.Position.Index,
-                    BytesReceived(manifest, requested),
+                    BytesReceived(manifest, lastReply),
                     manifest.Bytes
                 );
             }
+        }
+    }
+
+    private void RequireValidPosition(SnapshotManifest manifest, SnapshotReply requested)
+    {
+        var hasFile = requested.File >= 0 && requested.File < manifest.Files.Length;
+        if (!hasFile || requested.Offset < 0 || requested.Offset > manifest.Files[requested.File].Length)
+        {
+            throw new SnapshotRejectedException(
+                $"{to.Id} wants byte {requested.Offset} of file {requested.File}, which the snapshot has not"
+            );
         }
     }
 

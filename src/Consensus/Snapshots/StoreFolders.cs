@@ -22,11 +22,12 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// log             the Raft log and the vote     damaged.1           a damaged log that was set aside
 /// </code>
 /// A rebuild refills a node that has lost data from the others. In any phase but None the node "does not count": it may
-/// have lost what it acknowledged, so it does not vote, except to bootstrap a new cluster. The phases follow the cause:
+/// have lost what it acknowledged, so it does not vote, except to bootstrap a new cluster. Who sets which phase:
 /// <code>
-/// damage        DamageRecorded (if found while running), Clearing (the log is set aside), CatchingUp, None
-/// missing log   WithoutLog, and None once the log is back or the node has caught up
-/// empty folder  New, and None once the node has helped to bootstrap or has caught up
+/// damage        RecordDamage (if found while running) → DamageRecorded; BeginRebuild → Clearing;
+///               SetAside → CatchingUp; EndRebuild → None
+/// missing log   BeginWithoutLog → WithoutLog; EndWithoutLog (the log is back) or EndRebuild → None
+/// empty folder  BeginNew → New; EndRebuild (it has helped to bootstrap, or has caught up) → None
 /// </code>
 /// </remarks>
 internal sealed class StoreFolders
@@ -39,6 +40,11 @@ internal sealed class StoreFolders
 
     private const string IncomingName = "incoming";
     private const string StorePrefix = "store.";
+
+    // The layout of the file "incoming": an XxHash3 of the rest, the length of the folder's name (one byte), that name,
+    // and the manifest.
+    private const int NameLengthOffset = sizeof(ulong);
+    private const int NameOffset = NameLengthOffset + 1;
 
     private readonly IDisk _disk;
     private readonly string _data;
@@ -65,7 +71,7 @@ internal sealed class StoreFolders
     /// <summary>The file that records whether the node is drained.</summary>
     public DrainMark Drain => new(_disk, _data);
 
-    /// <summary>A snapshot that was being received when the process ended; null for none.</summary>
+    /// <summary>The snapshot that is being received, or was when the last process ended; null for none.</summary>
     public IncomingSnapshot? Incoming { get; private set; }
 
     /// <summary>Reads what a data folder has, and removes what no run can use any more.</summary>
@@ -300,7 +306,7 @@ internal sealed class StoreFolders
     {
         lock (_foldersWithReaders)
         {
-            // The second name is null while no snapshot is being received.
+            // The name of the incoming folder is null while no snapshot is being received.
             string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _foldersWithReaders];
 
             // A node's first row folder has no number, so the prefix does not find it.
@@ -368,36 +374,34 @@ internal sealed class StoreFolders
         return prefix + number.ToString(CultureInfo.InvariantCulture);
     }
 
-    /// <summary>
-    /// Writes the file that describes the incoming snapshot. Its fields, with their offsets: XxHash3 of the rest (0),
-    /// length of the folder's name (8), the name (9), and then the manifest.
-    /// </summary>
+    /// <summary>Writes the file that describes the incoming snapshot, so that a restart can resume it.</summary>
     private void WriteIncoming(string folder, SnapshotManifest manifest)
     {
         var encoded = manifest.Encode();
-        var bytes = new byte[8 + 1 + folder.Length + encoded.Length];
-        bytes[8] = (byte)folder.Length;
-        Encoding.ASCII.GetBytes(folder, bytes.AsSpan(9));
-        encoded.CopyTo(bytes, 9 + folder.Length);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes, XxHash3.HashToUInt64(bytes.AsSpan(8)));
+        var bytes = new byte[NameOffset + folder.Length + encoded.Length];
+        bytes[NameLengthOffset] = (byte)folder.Length;
+        Encoding.ASCII.GetBytes(folder, bytes.AsSpan(NameOffset));
+        encoded.CopyTo(bytes, NameOffset + folder.Length);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, XxHash3.HashToUInt64(bytes.AsSpan(NameLengthOffset)));
         SmallFile.Replace(_disk, Path.Combine(_data, IncomingName), bytes);
     }
 
     /// <summary>
-    /// Reads the file that <see cref="WriteIncoming"/> wrote, with the offsets given there. Null if it is missing or
-    /// unreadable: the transfer then simply starts again.
+    /// Reads the file that <see cref="WriteIncoming"/> wrote. Null if it is missing or unreadable: the transfer then
+    /// simply starts again.
     /// </summary>
     private IncomingSnapshot? ReadIncoming()
     {
         if (
-            SmallFile.Read(_disk, Path.Combine(_data, IncomingName)) is not { Length: >= 9 } bytes
-            || XxHash3.HashToUInt64(bytes.AsSpan(8)) != BinaryPrimitives.ReadUInt64LittleEndian(bytes)
+            SmallFile.Read(_disk, Path.Combine(_data, IncomingName)) is not { Length: >= NameOffset } bytes
+            || XxHash3.HashToUInt64(bytes.AsSpan(NameLengthOffset)) != BinaryPrimitives.ReadUInt64LittleEndian(bytes)
         )
         {
             return null;
         }
 
-        var folder = Encoding.ASCII.GetString(bytes.AsSpan(9, bytes[8]));
+        int nameLength = bytes[NameLengthOffset];
+        var folder = Encoding.ASCII.GetString(bytes.AsSpan(NameOffset, nameLength));
         try
         {
             // If the pointer names that folder, the snapshot was installed, and only this file was left by a crash.
@@ -406,7 +410,7 @@ internal sealed class StoreFolders
                 : IncomingSnapshot.Open(
                     _disk,
                     Path.Combine(_data, folder),
-                    SnapshotManifest.Decode(bytes.AsSpan(9 + bytes[8]))
+                    SnapshotManifest.Decode(bytes.AsSpan(NameOffset + nameLength))
                 );
         }
         catch (InvalidDataException)

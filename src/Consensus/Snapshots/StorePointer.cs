@@ -42,7 +42,7 @@ internal enum RebuildPhase : byte
 /// </summary>
 /// <param name="Folder">The folder's name, in the data folder.</param>
 /// <param name="Index">
-/// The entry of the snapshot these rows began with: the log begins after it, or later. 0 for none.
+/// If these rows came as a snapshot, the index of its last entry; otherwise 0. The log must continue after it.
 /// </param>
 /// <param name="Term">That entry's term.</param>
 /// <param name="Phase">Whether the node is being rebuilt from the others.</param>
@@ -53,6 +53,13 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
 
     private const int Version = 1;
     private const int MaxReasonLength = 1000;
+
+    // The file's layout: magic (8 bytes), version (4), phase (1), index (8), term (8), the folder's length (1) and
+    // name, the reason's length (4) and text, checksum (8).
+    private const int VersionOffset = 8;
+    private const int PhaseOffset = VersionOffset + sizeof(int);
+    private const int ChecksumLength = sizeof(ulong);
+    private const int LengthWithoutTexts = PhaseOffset + 1 + 8 + 8 + 1 + 4 + ChecksumLength;
 
     /// <summary>Whether the node's data was damaged or lost, and is not replaced yet.</summary>
     public bool IsRebuilding => Phase is not (RebuildPhase.None or RebuildPhase.New);
@@ -89,10 +96,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     {
         var folder = Encoding.UTF8.GetBytes(Folder);
         var reason = Encoding.UTF8.GetBytes(Reason.Length > MaxReasonLength ? Reason[..MaxReasonLength] : Reason);
-
-        // The layout: magic (8 bytes), version (4), phase (1), index (8), term (8), the folder's length (1) and name,
-        // the reason's length (4) and text, checksum (8). Without the two texts, that is 42 bytes.
-        var bytes = new byte[8 + 4 + 1 + 8 + 8 + 1 + folder.Length + 4 + reason.Length + 8];
+        var bytes = new byte[LengthWithoutTexts + folder.Length + reason.Length];
         var writer = new SpanWriter(bytes);
         writer.Bytes(Magic);
         writer.U32(Version);
@@ -105,21 +109,20 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         return bytes;
     }
 
-    /// <summary>Parses the layout that <see cref="Encode"/> describes; null if the bytes are damaged.</summary>
+    /// <summary>Parses the file; null if the bytes are damaged.</summary>
     private static StorePointer? Decode(ReadOnlySpan<byte> bytes)
     {
         if (
-            bytes.Length < 42
-            || !bytes[..8].SequenceEqual(Magic)
+            bytes.Length < LengthWithoutTexts
+            || !bytes[..VersionOffset].SequenceEqual(Magic)
             || !SmallFile.HasValidChecksum(bytes)
-            || BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) != Version
+            || BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) != Version
         )
         {
             return null;
         }
 
-        // The fields between the version and the checksum.
-        var reader = SpanReader.OfUntrusted(bytes[12..^8]);
+        var reader = SpanReader.OfUntrusted(bytes[PhaseOffset..^ChecksumLength]);
         var phase = (RebuildPhase)reader.U8();
         var index = reader.I64();
         var term = reader.I64();

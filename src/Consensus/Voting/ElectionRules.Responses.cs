@@ -5,6 +5,8 @@ namespace RaftCluster.Node.Consensus.Voting;
 // ElectionRules are the pure logic of elections. This part is the voter's side: how a node responds to a candidate.
 // The view is the node's state, and all times count from the node's start. From the main part: timeout is the election
 // timeout, _slot is about the duration of one election, and this node starts no campaign before _yieldsUntil.
+// _poll is this node's own open round of requests, if it is a candidate too. A voter's rank is its place in the order
+// in which the voters campaign; rank 0 is first.
 internal sealed partial class ElectionRules
 {
     /// <summary>
@@ -30,8 +32,8 @@ internal sealed partial class ElectionRules
             return VoteVerdict.Refuse;
         }
 
-        // A leader's chosen successor wins despite leader contact, unless its log is behind: then the leader has
-        // abandoned the hand-over. Its term must be the next one, or this node's if that was already raised.
+        // In a hand-over, the leader has chosen this candidate, so it does not matter that the leader is alive. But a
+        // candidate whose log is behind shows that the leader has abandoned the hand-over, and has gone on writing.
         var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
         var isThisOrNextTerm = request.Term - view.Term is 0 or 1;
         if (request.Kind == VoteKind.HandedOver && isUpToDate && isThisOrNextTerm)
@@ -57,13 +59,7 @@ internal sealed partial class ElectionRules
             return VoteVerdict.Refuse;
         }
 
-        // Between regions two pre-votes overlap. If both were won, the votes would split, so the later rank gives way.
-        var mayGiveWay = _poll is { Kind: PollKind.PreVote, IsBootstrap: false } && !IsCampaignRequested;
-        if (mayGiveWay && view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view))
-        {
-            _poll = null;
-        }
-
+        GiveWayToEarlierRank(candidate, view);
         DelayCampaign(now);
         return VoteVerdict.Agree;
     }
@@ -73,4 +69,17 @@ internal sealed partial class ElectionRules
     /// votes.
     /// </summary>
     public void DelayCampaign(TimeSpan now) => _yieldsUntil = now + (_slot * 2);
+
+    /// <summary>
+    /// Abandons this node's own pre-vote if the candidate ranks before it. Over a slow network two pre-votes can
+    /// overlap, and if both were won, the real votes would split.
+    /// </summary>
+    private void GiveWayToEarlierRank(string candidate, in NodeView view)
+    {
+        var hasOrdinaryPreVote = _poll is { Kind: PollKind.PreVote, IsBootstrap: false } && !IsCampaignRequested;
+        if (hasOrdinaryPreVote && view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view))
+        {
+            _poll = null;
+        }
+    }
 }

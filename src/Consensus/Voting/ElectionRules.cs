@@ -4,7 +4,7 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Consensus.Voting;
 
 /// <summary>
-/// Decides when a node stands for election; ElectionRules.Responses.cs decides how it responds to other candidates.
+/// Decides when a node campaigns to lead; ElectionRules.Responses.cs decides how it responds to other candidates.
 /// A poll is one round of requests to the other voters. A campaign has these steps:
 /// <code>
 /// 1. Wait       The leader is silent or gone. The voters try in a fixed order (rank), one slot of time apart.
@@ -15,18 +15,25 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// The rules have no clock, tasks or sockets. The caller passes the time since the node's start and a view of the node,
 /// and carries out the returned steps, so a seed can replay any election. Not thread-safe.
 /// </summary>
-/// <param name="mode">Whether it stands automatically, or only when an operator requests it.</param>
+/// <param name="mode">Whether it campaigns automatically, or only when an operator requests it.</param>
 /// <param name="timeout">The election timeout.</param>
 /// <param name="random">Returns random numbers from 0 up to 1.</param>
 /// <remarks>
-/// In the view, <c>Disk</c> is <c>New</c> if the node's folder was empty at its start, so it is either new or has lost
-/// its disk. <c>Floor</c> is what other nodes' reports demand of a candidate. <c>LastContactAt</c> is when a leader was
-/// last heard: if it differs from a stored value, a leader was heard since.
+/// The pre-vote has two special forms, which first wait for every voter's response:
+/// <code>
+/// Roll call   Right after its start, rank 0 polls without waiting for the timeout. One voter can veto that.
+/// Bootstrap   A node whose folder was empty (Disk is New) founds a cluster, unless a voter says that one exists.
+/// </code>
+/// In the view, <c>LastContactAt</c> is when a leader was last heard. Polls and clearances keep a copy of it: if the
+/// view's value differs, a leader was heard since. <c>Floor</c> is the minimum log and term that a candidate needs, by
+/// what other nodes have reported.
 /// </remarks>
 internal sealed partial class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> random)
 {
-    /// <summary>After how many election timeouts without a leader a drained node stands.</summary>
+    /// <summary>After how many election timeouts without a leader even a drained node campaigns.</summary>
     public const int TimeoutsOfLastResort = 4;
+
+    private const int MaxBackOffDoublings = 10;
 
     private static readonly TimeSpan _maxSlot = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan _betweenRollCalls = TimeSpan.FromMilliseconds(20);
@@ -75,7 +82,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// <summary>Whether a new cluster bootstraps only when every voter reports that it has no entries.</summary>
     public bool NeedsAllToBootstrap { get; init; }
 
-    /// <summary>Whether an operator wants the node to stand now.</summary>
+    /// <summary>Whether an operator wants the node to campaign now.</summary>
     public bool IsCampaignRequested { get; set; }
 
     /// <summary>How long a poll stays open before it counts as lost.</summary>
@@ -91,35 +98,34 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// </summary>
     public Step Next(in NodeView view, TimeSpan now)
     {
-        // In order: finish a running election; do nothing as a leader or a learner; wait for an election that was just
-        // started or won; forget a silent leader; start or continue a pre-vote.
         TrackLeadership(view, now);
+
+        // Steps 3 and 4: an election that has begun is always finished.
         if (_poll is { Kind: PollKind.Vote or PollKind.Confirmation } election)
         {
             return ContinueElection(election, view, now);
         }
 
+        // A leader or a learner does not campaign.
         if (view.Leads || !view.Voters.Contains(self))
         {
             _poll = null;
             return new Step.Wait(timeout);
         }
 
+        // Give the library time to start the election that was cleared, or to lead after the one that was won.
         if (now < _electingUntil)
         {
             return new Step.Wait(_electingUntil - now);
         }
 
-        // Forgetting a silent leader stops client requests from going to it. That happens once this node's campaign is
-        // due and has failed, or is not allowed.
         var dueAt = CampaignDueAt(view);
-        var namesSilentLeader = view.KnowsLeader && now >= dueAt;
-        var hasLostPoll = _lostPolls > 0;
-        if (namesSilentLeader && _poll is null && (hasLostPoll || !MayCampaign(view, now)))
+        if (ShouldForgetLeader(dueAt, view, now))
         {
             return new Step.ForgetLeader();
         }
 
+        // Steps 1 and 2.
         return _poll is { } preVote ? ContinuePreVote(preVote, view, now) : BeginPreVote(dueAt, view, now);
     }
 
@@ -234,18 +240,27 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     }
 
     // The time at which this node's campaign is due: when the leader timed out or ended, plus one slot for each rank.
-    // With a timeout of 600 ms a slot is 100 ms, so rank 0 stands 600 ms after the last contact, and rank 1 after 700.
+    // With a timeout of 600 ms a slot is 100 ms, so rank 0 starts 600 ms after the last contact, and rank 1 after 700.
     private TimeSpan CampaignDueAt(in NodeView view)
     {
         if (IsCampaignRequested)
         {
             // Wait for a pause in the leader's requests, because each one would end the poll as it starts. Without any
             // contact so far, the campaign is due at once.
-            return view.LastContactAt + _slot ?? TimeSpan.Zero;
+            return view.LastContactAt is { } lastContact ? lastContact + _slot : TimeSpan.Zero;
         }
 
         var since = IsLeaderGone(view) ? _leaderGone!.Value.At : SilentSince(view) + timeout;
         return since + (_slot * Rank(view));
+    }
+
+    // Forgetting a silent leader stops client requests from going to it. That happens once this node's campaign is
+    // due, and has failed or is not allowed. While a pre-vote is open, WaitForPreVote decides instead.
+    private bool ShouldForgetLeader(TimeSpan dueAt, in NodeView view, TimeSpan now)
+    {
+        var namesSilentLeader = view.KnowsLeader && now >= dueAt;
+        var hasLostPoll = _lostPolls > 0;
+        return namesSilentLeader && _poll is null && (hasLostPoll || !MayCampaign(view, now));
     }
 
     private bool OutranksLeader(in NodeView view) =>
@@ -380,7 +395,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             // whole one for rank 1, and so on. It doubles with each failure, up to the timeout. The random factor
             // separates two candidates that split the votes.
             var first = _slot * (1 + Rank(view)) / 2;
-            var pause = Backoff.Of(retries: Math.Min(_lostPolls++, 10), first, max: timeout);
+            var pause = Backoff.Of(retries: Math.Min(_lostPolls++, MaxBackOffDoublings), first, max: timeout);
             _backOffUntil = now + (pause * (0.5 + random()));
         }
     }
@@ -397,21 +412,27 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             LastContactAt = view.LastContactAt,
             IsBootstrap = isBootstrap,
             Deadline = now + PollDuration,
-            // Until this time a majority is not enough while a response is missing, because that voter may veto the
-            // poll. One rejection ends a roll call, and also a bootstrap: it shows that the cluster exists already.
-            WaitsForAllUntil = kind switch
-            {
-                // An operator's request would time out during a long wait, and the connections are open by then.
-                PollKind.PreVote when isBootstrap && IsCampaignRequested => now + (_slot * 2),
-
-                // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
-                PollKind.RollCall or PollKind.PreVote when isBootstrap => now + PollDuration,
-                // Times count from the node's start, so this is the end of its first election timeout.
-                PollKind.RollCall => timeout,
-                _ => default,
-            },
+            WaitsForAllUntil = EndOfVetoPeriod(kind, isBootstrap, now),
         };
     }
+
+    /// <summary>
+    /// Until when a poll waits for missing responses although it has a majority. In a roll call or a bootstrap, one
+    /// rejection shows that there is a leader or a cluster already. Other polls don't wait, and get zero.
+    /// </summary>
+    private TimeSpan EndOfVetoPeriod(PollKind kind, bool isBootstrap, TimeSpan now) =>
+        kind switch
+        {
+            // An operator's request would time out during a long wait, and the connections are open by then.
+            PollKind.PreVote when isBootstrap && IsCampaignRequested => now + (_slot * 2),
+
+            // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
+            PollKind.RollCall or PollKind.PreVote when isBootstrap => now + PollDuration,
+
+            // Times count from the node's start, so this is the end of its first election timeout.
+            PollKind.RollCall => timeout,
+            _ => TimeSpan.Zero,
+        };
 
     private bool MayCampaign(in NodeView view, TimeSpan now)
     {

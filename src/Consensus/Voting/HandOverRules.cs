@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <param name="IsHealthy">Whether it responds, lacks few entries, and would vote.</param>
 /// <param name="Match">The last index on its disk.</param>
 /// <param name="IsDiskLow">Whether its disk is low, so that it would reject writes as the leader.</param>
-/// <param name="Reach">How many other voters respond to it; 0 if it does not want to lead.</param>
+/// <param name="Reach">How many other voters respond to it. A follower reports 0 unless it wants to lead.</param>
 internal readonly record struct VoterView(
     string Id,
     int Priority,
@@ -17,26 +17,31 @@ internal readonly record struct VoterView(
 );
 
 /// <summary>
-/// Decides when a leader hands over by itself: to a voter of higher priority that reaches as many voters as it does, or
-/// to any voter if its own disk is low. The successor must have been healthy for a while. Each attempt and each relapse
-/// doubles that voter's wait, so one that flaps or declines interrupts the writes less and less often.
+/// Decides when a leader passes the leadership to another voter without an operator's request. There are two reasons:
+/// a voter has a higher priority and reaches as many voters as the leader does, or the leader's disk is low.
 /// </summary>
-/// <param name="firstWait">How long a voter that has not flapped must be healthy.</param>
-/// <remarks>Like <see cref="ElectionRules"/>, these rules have no clock, tasks or sockets. Not thread-safe.</remarks>
+/// <param name="firstWait">How long a voter without strikes must have been fit.</param>
+/// <remarks>
+/// The successor must have been fit (healthy, and with disk space) for a while. A voter gets a strike each time that it
+/// is chosen, or that it stops being fit while it is wanted. Each strike doubles its wait: with a first wait of 10 s,
+/// to 20 s, 40 s and so on. So a voter that keeps failing or declining interrupts the writes less and less often.
+/// <para>Like <see cref="ElectionRules"/>, these rules have no clock, tasks or sockets. Not thread-safe.</para>
+/// </remarks>
 internal sealed class HandOverRules(TimeSpan firstWait)
 {
     private const int MaxDoublings = 5;
 
-    /// <summary>After how many first waits without a further strike a voter's strikes are forgotten.</summary>
+    /// <summary>A voter's strikes are forgotten after this many times the first wait without a new one.</summary>
     private const int WaitsUntilForgotten = 120;
 
-    /// <summary>A leader that should not lead at all waits only this fraction of the time.</summary>
+    /// <summary>A leader with a low disk or with priority 0 waits only this fraction of the time.</summary>
     private const double UrgentShare = 0.2;
 
-    // For each voter that could lead: since when, and the leader's last index at that moment.
+    // For each fit voter: since when it is, and the leader's last index at that moment.
     private readonly Dictionary<string, (TimeSpan At, long LastIndex)> _fitSince = new(StringComparer.Ordinal);
 
-    // The attempts and relapses of each voter. They outlast a term, because a voter that flaps takes the lead between.
+    // Each voter's strikes, and the time of the last. They are kept across terms, because an unstable voter takes the
+    // leadership and loses it again, which changes the term.
     private readonly Dictionary<string, (int Count, TimeSpan At)> _strikes = new(StringComparer.Ordinal);
     private long _term;
 
@@ -53,18 +58,19 @@ internal sealed class HandOverRules(TimeSpan firstWait)
             _fitSince.Clear();
         }
 
-        // Without a majority that has space, every leader rejects writes.
-        var isBlocked = leader.IsDiskLow && others.Count(IsFit) > (others.Count + 1) / 2;
+        // A leader whose disk is low rejects writes. Handing over helps only if a majority of the voters has space.
+        var voterCount = others.Count + 1;
+        var mustLeave = leader.IsDiskLow && others.Count(IsFit) > voterCount / 2;
 #if CHAOS
-        isBlocked &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithLowDisk);
+        mustLeave &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithLowDisk);
 #endif
-        var wait = isBlocked || leader.Priority == 0 ? firstWait * UrgentShare : firstWait;
+        var wait = mustLeave || leader.Priority == 0 ? firstWait * UrgentShare : firstWait;
         VoterView? best = null;
         foreach (var voter in others)
         {
-            var isWanted = isBlocked || voter.Priority > leader.Priority;
+            var isWanted = mustLeave || voter.Priority > leader.Priority;
             var isFit = IsFit(voter);
-            var reachesEnough = isBlocked || voter.Reach >= Math.Max(leader.Reach, 1);
+            var reachesEnough = mustLeave || voter.Reach >= Math.Max(leader.Reach, 1);
 #if CHAOS
             reachesEnough |= StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToCutOff);
             isWanted |=
@@ -74,7 +80,8 @@ internal sealed class HandOverRules(TimeSpan firstWait)
 #endif
             if (!isFit)
             {
-                if (_fitSince.Remove(voter.Id) && isWanted)
+                var wasFit = _fitSince.Remove(voter.Id);
+                if (wasFit && isWanted)
                 {
                     AddStrike(voter.Id, now);
                 }
@@ -82,13 +89,9 @@ internal sealed class HandOverRules(TimeSpan firstWait)
                 continue;
             }
 
-            // A few entries may be many bytes, so the voter must also have all that existed when its wait began.
             _fitSince.TryAdd(voter.Id, (now, leader.Match));
-            var since = _fitSince[voter.Id];
-            var hasWaited = now - since.At >= wait * (1 << StrikesOf(voter.Id, now)) && voter.Match >= since.LastIndex;
-            var isBest =
-                best is not { } other || (voter.Priority, voter.Match).CompareTo((other.Priority, other.Match)) > 0;
-            if (isWanted && reachesEnough && hasWaited && isBest)
+            var hasWaited = HasBeenFitFor(wait, voter, now);
+            if (isWanted && reachesEnough && hasWaited && IsBetter(voter, best))
             {
                 best = voter;
             }
@@ -104,6 +107,21 @@ internal sealed class HandOverRules(TimeSpan firstWait)
     }
 
     private static bool IsFit(VoterView voter) => voter is { IsHealthy: true, IsDiskLow: false };
+
+    /// <summary>Prefers the higher priority, and then the longer log.</summary>
+    private static bool IsBetter(VoterView voter, VoterView? best) =>
+        best is not { } other || (voter.Priority, voter.Match).CompareTo((other.Priority, other.Match)) > 0;
+
+    /// <summary>Whether a fit voter's wait, doubled for each of its strikes, is over.</summary>
+    private bool HasBeenFitFor(TimeSpan wait, VoterView voter, TimeSpan now)
+    {
+        var since = _fitSince[voter.Id];
+        var requiredWait = wait * (1 << StrikesOf(voter.Id, now));
+
+        // A healthy voter lacks only a few entries, but those may be large. So it must also have received all entries
+        // that existed when its wait began.
+        return now - since.At >= requiredWait && voter.Match >= since.LastIndex;
+    }
 
     private int StrikesOf(string voter, TimeSpan now) =>
         _strikes.TryGetValue(voter, out var strikes) && now - strikes.At < firstWait * WaitsUntilForgotten
