@@ -208,13 +208,15 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>Adds a row in which a scan has found a conflict, unless a write has resolved that since.</summary>
     private void AddScannedRow(LocalReplica replica, byte[] storageKey)
     {
-        // Add first, and check afterwards. In the other order, a write could resolve the conflict between the two steps
-        // and find nothing to remove.
-        Add(storageKey);
-        if (!HasSeveralVersions(replica.Find(storageKey).Span))
+        // Under the lock, so that a write which brings the conflict back can't come between the check and the removal.
+        lock (_gate)
         {
-            // An empty record removes the row from the index.
-            Update(storageKey, record: default);
+            // Add first, and check afterwards. A write that resolves the conflict skips the lock if the index is empty.
+            Add(storageKey);
+            if (!HasSeveralVersions(replica.Find(storageKey).Span))
+            {
+                Remove(storageKey);
+            }
         }
     }
 
