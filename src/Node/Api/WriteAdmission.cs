@@ -26,7 +26,7 @@ internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservat
     public static ExaminedWrite Examine(RequestContext request, Plan plan, bool mayRemove, bool mayBeLarge)
     {
         var memory = request.Node.WriteMemoryLimits;
-        var transaction = plan.Transaction.Span;
+        var transaction = plan.Transaction;
         var problem = memory.Reject(request, transaction, mayRemove);
         return new(plan, problem, problem is null && mayBeLarge && memory.IsLarge(request.Node.Store, transaction));
     }

@@ -74,7 +74,7 @@ internal sealed class WriteMemoryLimits
     /// </summary>
     public ReadOnlyMemory<byte> TransactionIfForwardable(RequestContext request, ReadOnlyMemory<byte> transaction) =>
         transaction.IsEmpty
-        || KeyMemoryEstimate.Of(transaction.Span).OfLongKeys > 0
+        || KeyMemoryEstimate.Of(transaction).OfLongKeys > 0
         || RejectTtl(request, transaction.Span) is not null
             ? default
             : transaction;
@@ -111,7 +111,7 @@ internal sealed class WriteMemoryLimits
     /// <param name="transaction">The transaction to propose, without its idempotency key and fences.</param>
     /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease.</param>
     /// <returns>Null if the write is accepted.</returns>
-    public Problem? Reject(RequestContext request, ReadOnlySpan<byte> transaction, bool mayRemove)
+    public Problem? Reject(RequestContext request, ReadOnlyMemory<byte> transaction, bool mayRemove)
     {
         var node = request.Node;
         // Without the store, this skips the search for removed keys, and counts only the very long ones.
@@ -126,13 +126,13 @@ internal sealed class WriteMemoryLimits
             );
         }
 
-        return RejectTtl(request, transaction) ?? LongKeys.Reject(node, keys.OfLongKeys);
+        return RejectTtl(request, transaction.Span) ?? LongKeys.Reject(node, keys.OfLongKeys);
     }
 
     /// <summary>
     /// Whether a write removes so many keys that it must not share a log entry with other large removals.
     /// </summary>
-    public bool IsLarge(IStateMachine store, ReadOnlySpan<byte> transaction) =>
+    public bool IsLarge(IStateMachine store, ReadOnlyMemory<byte> transaction) =>
         KeyMemoryEstimate.RemovesMoreThan(transaction, store, MaxKeyBytes / SmallRemovalsPerBudget);
 
     /// <summary>Proposes large removals one at a time, because all keys of one entry are in memory together.</summary>

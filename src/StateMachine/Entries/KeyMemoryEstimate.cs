@@ -18,7 +18,7 @@ public static class KeyMemoryEstimate
     /// <param name="leases">This node's estimates for leases; null to ignore leases.</param>
     /// <param name="maxBytes">The limit at which to stop counting the memory for removals.</param>
     public static KeyMemory Of(
-        ReadOnlySpan<byte> transaction,
+        ReadOnlyMemory<byte> transaction,
         IStateMachine? store = null,
         LeaseMemory? leases = null,
         long maxBytes = 0
@@ -27,13 +27,13 @@ public static class KeyMemoryEstimate
         // A long key needs its bytes, and an entry format that has such keys.
         var mayHaveLongKeys =
             transaction.Length > FieldLimits.MaximumKeyLength
-            && EntryCodec.FormatOf(transaction) >= EntryFormats.OfLongKeys;
+            && EntryCodec.FormatOf(transaction.Span) >= EntryFormats.OfLongKeys;
         if (store is null && !mayHaveLongKeys)
         {
             return default;
         }
 
-        var view = EntryReader.ReadStandalone(transaction);
+        var view = EntryReader.ReadInPlace(transaction);
         if (view.Kind is CommandKind.Put or CommandKind.Delete)
         {
             // A single put or delete removes no range, and only a put stores its key.
@@ -63,10 +63,10 @@ public static class KeyMemoryEstimate
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="maxBytes">The limit in bytes.</param>
-    public static bool RemovesMoreThan(ReadOnlySpan<byte> transaction, IStateMachine store, long maxBytes)
+    public static bool RemovesMoreThan(ReadOnlyMemory<byte> transaction, IStateMachine store, long maxBytes)
     {
         // The estimate counts only ranges here. The rows of leases that end are counted below.
-        if (Growth.AsEndLeases(transaction) is not { } end)
+        if (Growth.AsEndLeases(transaction.Span) is not { } end)
         {
             return Of(transaction, store, leases: null, maxBytes).ToRemove > maxBytes;
         }

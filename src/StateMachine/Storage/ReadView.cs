@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
@@ -50,6 +51,9 @@ internal sealed class ReadView
 
     /// <summary>The RocksDB read options for this snapshot.</summary>
     public nint ReadOptions { get; }
+
+    /// <summary>The size of the table of leases, once a reader has looked it up. Most writes check it.</summary>
+    public StrongBox<TableSize>? SizeOfLeases { get; set; }
 
     public Cursor OpenCursor(Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to) =>
         new(Database, family, _snapshot, from, to);

@@ -52,6 +52,11 @@ internal sealed partial class RowReader
     public TableSize SizeOf(string table)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
+        return table == SystemTables.Leases ? (view.SizeOfLeases ??= new(ReadSizeOf(table))).Value : ReadSizeOf(table);
+    }
+
+    private TableSize ReadSizeOf(string table)
+    {
         using var record = view.Database.Get(
             Family.Meta,
             [.. MetaRecords.SizePrefix, .. Encoding.UTF8.GetBytes(table)],

@@ -222,7 +222,7 @@ internal static class BatchWrite
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>
         item.RemovesMany
         && item.Prepare(request) is { Rejection: null } plan
-        && request.Node.WriteMemoryLimits.IsLarge(request.Node.Store, plan.Transaction.Span);
+        && request.Node.WriteMemoryLimits.IsLarge(request.Node.Store, plan.Transaction);
 
     private static ValueTask RespondAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
     {
