@@ -33,6 +33,9 @@ public sealed record StoreStatistics
     /// <summary>The capacity of the block cache, in bytes.</summary>
     public long BlockCacheCapacity { get; init; }
 
+    /// <summary>The bytes in the cache of written rows.</summary>
+    public long WrittenRowBytes { get; init; }
+
     /// <summary>Bytes of memory for indexes and filters outside the cache.</summary>
     public long TableReaderBytes { get; init; }
 

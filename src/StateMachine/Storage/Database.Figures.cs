@@ -30,6 +30,7 @@ internal sealed partial class Database
             // The families share one cache.
             BlockCacheBytes = Number("rocksdb.block-cache-usage", Family.Rows),
             BlockCacheCapacity = Number("rocksdb.block-cache-capacity", Family.Rows),
+            WrittenRowBytes = WrittenRows.Bytes,
             TableReaderBytes = MemoryOfReaders(),
             BackgroundErrors = (long)CountBackgroundErrors(),
             StoredOutcomes = outcomes,

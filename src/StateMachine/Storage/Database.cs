@@ -39,6 +39,7 @@ internal sealed unsafe partial class Database
         Options = options;
         MissingFamilies = missing;
         Space = space;
+        WrittenRows = new WrittenRowCache(options.WrittenRowBytes);
         _rocks = rocks;
         _handle = rocks.Handle;
         _families = new nint[Enum.GetValues<Family>().Length];
@@ -69,6 +70,9 @@ internal sealed unsafe partial class Database
     /// is set before the first one is written there, so a reader that sees false can ignore that family.
     /// </summary>
     public bool UsesFormer { get; set; }
+
+    /// <summary>The newest records of recently written rows, which it shares with all views.</summary>
+    public WrittenRowCache WrittenRows { get; }
 
     /// <summary>The limit on the disk space that it may use.</summary>
     public SpaceLimit Space { get; }
@@ -161,6 +165,7 @@ internal sealed unsafe partial class Database
             RocksApi.rocksdb_writeoptions_destroy(_writeWithoutWal);
             RocksApi.rocksdb_flushoptions_destroy(_flushAndWait);
             _rocks.Dispose();
+            WrittenRows.Free();
             Space.Release();
             Closed?.Invoke();
         }

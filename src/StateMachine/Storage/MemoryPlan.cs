@@ -16,6 +16,9 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>RocksDB's cache of rows.</summary>
     public long RowCache => Math.Min(Heap / 8, 256 * MiB);
 
+    /// <summary>The cache of written rows. Like the write buffers, it lies outside the heap's share.</summary>
+    public long WrittenRows => Math.Min(Heap / 48, 256 * MiB);
+
     /// <summary>RocksDB's cache of rows without a leader.</summary>
     public long ReplicaCache => Math.Min(Heap / 16, 64 * MiB);
 

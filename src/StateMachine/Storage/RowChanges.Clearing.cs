@@ -91,8 +91,9 @@ internal sealed partial class RowChanges
         // Older versions would show the hidden rows, so they must not open this store any more.
         UseNewestFormat();
         Cleared = Cleared.With(removed);
-        // The cache of recent rows may have some of the range.
-        _recentRows.Clear();
+        // The cache of written rows may have some of the range. Clearing it frees the found row's record too.
+        Release();
+        _cache.Clear();
     }
 
     /// <summary>Called between entries, after some cleared rows have moved to the history.</summary>

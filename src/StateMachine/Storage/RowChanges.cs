@@ -33,10 +33,10 @@ internal sealed partial class RowChanges(
     // Memory for records and keys, which lasts until the entry ends.
     private readonly ByteArena _arena = new();
 
-    // A lookup tries these three in order, and then RocksDB: the entry's own changes, the cache of recently written
-    // rows, and the prefetched rows.
+    // A lookup tries these three in order, and then RocksDB: the entry's own changes, the cache of written rows, and
+    // the prefetched rows.
     private readonly PendingRows _pending = new();
-    private readonly HotRows _recentRows = new();
+    private readonly WrittenRowCache _cache = database.WrittenRows;
     private readonly FetchedRows _fetched = new(database);
 
     // Reused buffers for the found row's key, and for a key in the history.
@@ -54,13 +54,14 @@ internal sealed partial class RowChanges(
     // Whether the current transaction has called Expect.
     private bool _hasTransactionPrefetched;
 
-    // Whether _recentRows has changes that are not yet written.
+    // Whether the cache has changes that are not yet written.
     private bool _hasUnwrittenCacheChanges;
 
-    // The row found last: its key, its metadata, and its record, either pinned in RocksDB or copied.
+    // The row found last: its key, its metadata, and its record, which is pinned in RocksDB, cached or copied.
     private int _keyLength;
     private RowMetadata _found;
     private PinnedValue _stored;
+    private ulong? _cachedAt;
     private ReadOnlyMemory<byte> _copied;
 
     public string? FoundContentType => Names.OrNull(RowRecord.Read(FoundRecord).ContentType);
@@ -87,7 +88,10 @@ internal sealed partial class RowChanges(
     /// <summary>A sample of the removed keys, to find ranges whose deletion markers are worth a rewrite.</summary>
     public RemovedKeys Removed { get; } = new();
 
-    private ReadOnlySpan<byte> FoundRecord => _stored.Found ? _stored.Bytes : _copied.Span;
+    private ReadOnlySpan<byte> FoundRecord =>
+        _cachedAt is { } position ? _cache.RecordAt(position)
+        : _stored.Found ? _stored.Bytes
+        : _copied.Span;
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
@@ -129,7 +133,7 @@ internal sealed partial class RowChanges(
 
         _keyLength = RowKey.Write(ref _key, table, key);
         var rowKey = _key.AsSpan(0, _keyLength);
-        if (!_recentRows.TryGet(rowKey, out _, out _))
+        if (_cache.Find(rowKey) is null)
         {
             _fetched.Expect(rowKey);
         }
@@ -156,9 +160,10 @@ internal sealed partial class RowChanges(
             return pending.Metadata;
         }
 
-        if (_recentRows.TryGet(rowKey, out var metadata, out _copied))
+        _cachedAt = _cache.Find(rowKey);
+        if (_cachedAt is not null)
         {
-            return metadata;
+            return RowRecord.Read(FoundRecord).Metadata;
         }
 
         if (_fetched.TryGet(rowKey, out var fetched))
@@ -191,10 +196,10 @@ internal sealed partial class RowChanges(
         var mustSpill = !fitsBudget && !_isLastTransaction;
         AddPending(rowKey, new PendingRow(after, mustSpill ? memory.Spill(record.Span) : record));
 
-        // Release the found row first, because updating the cache overwrites its copy.
+        // Release the found row first, because updating the cache overwrites or frees its record.
         Release();
         _hasUnwrittenCacheChanges = true;
-        _recentRows.Set(rowKey, after, record.Span);
+        _cache.Set(rowKey, record.Span);
     }
 
     /// <summary>Stores the found row's version, which a write replaces, for reads at old revisions.</summary>
@@ -293,7 +298,7 @@ internal sealed partial class RowChanges(
         if (_hasUnwrittenCacheChanges)
         {
             // The entry was not written, so the cache has rows that the store lacks.
-            _recentRows.Clear();
+            _cache.Clear();
             _hasUnwrittenCacheChanges = false;
         }
 
@@ -323,7 +328,7 @@ internal sealed partial class RowChanges(
         // An empty pending row hides the stored one from the entry's later transactions.
         AddPending(rowKey, default);
         _hasUnwrittenCacheChanges = true;
-        _recentRows.Remove(rowKey);
+        _cache.Remove(rowKey);
     }
 
     /// <summary>
@@ -382,6 +387,7 @@ internal sealed partial class RowChanges(
     {
         _stored.Dispose();
         _stored = default;
+        _cachedAt = null;
         _copied = default;
         _found = default;
     }

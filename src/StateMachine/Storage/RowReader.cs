@@ -50,6 +50,11 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
 
+        if (view.Database.WrittenRows.Read(rowKey, revision) is { } cached)
+        {
+            return cached;
+        }
+
         // Use the current version if it is old enough, and otherwise search the history.
         var current = RowMetadata.None;
         using (var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions))

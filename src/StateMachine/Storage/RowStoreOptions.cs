@@ -11,6 +11,9 @@ public sealed record RowStoreOptions
     /// </summary>
     public long BlockCacheBytes { get; init; } = MemoryPlan.OfProcess.RowCache;
 
+    /// <summary>The maximum bytes of recently written rows that are kept for their next write or read.</summary>
+    public long WrittenRowBytes { get; init; } = MemoryPlan.OfProcess.WrittenRows;
+
     /// <summary>
     /// The memory limit for one entry's changes, and separately for its values and responses; 16 MiB by default. An
     /// entry that needs more spills to files.

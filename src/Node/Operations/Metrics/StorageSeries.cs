@@ -89,6 +89,10 @@ internal static class StorageSeries
         "raftcluster_rocksdb_block_cache_capacity_bytes",
         "Capacity of the block cache."
     );
+    public static readonly SeriesDefinition WrittenRowCache = _all.Gauge(
+        "raftcluster_written_rows_cache_bytes",
+        "Memory used by the cache of recently written rows."
+    );
     public static readonly SeriesDefinition StoreReaders = _all.Gauge(
         "raftcluster_rocksdb_table_readers_bytes",
         "Memory used by indexes and filters outside the block cache."

@@ -39,6 +39,7 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
         writer.Set(StorageSeries.UnsettledRanges, statistics.UnsettledRanges);
         writer.Set(StorageSeries.StoreCache, statistics.BlockCacheBytes);
         writer.Set(StorageSeries.StoreCacheLimit, statistics.BlockCacheCapacity);
+        writer.Set(StorageSeries.WrittenRowCache, statistics.WrittenRowBytes);
         writer.Set(StorageSeries.StoreReaders, statistics.TableReaderBytes);
         writer.Count(StorageSeries.StoreErrors, statistics.BackgroundErrors);
         return default;

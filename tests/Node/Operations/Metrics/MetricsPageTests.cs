@@ -172,6 +172,7 @@ public sealed class MetricsPageTests
         Assert.True(scrape["raftcluster_idempotency_keys_bytes"] > 20);
         Assert.True(scrape["raftcluster_rocksdb_memtables_bytes{family=\"rows\"}"] > 0);
         Assert.Equal(8 << 20, scrape["raftcluster_rocksdb_block_cache_capacity_bytes"]);
+        Assert.True(scrape["raftcluster_written_rows_cache_bytes"] > 0);
         Assert.Equal(node.Store.Applied.Revision, scrape["raftcluster_revision"]);
     }
 
