@@ -169,7 +169,9 @@ internal static class HomeRequest
     /// </summary>
     private static async ValueTask<(Problem? Problem, byte[] Body)> PeekBodyAsync(Call call)
     {
-        var (problem, read) = await RequestBody.ReadAsync(call);
+        // The site that serves the request checks the flag's value, and the length of the row itself.
+        var maxLength = RowLimits.MaxJsonBody(call, isImport: call.Query.Has("import"));
+        var (problem, read) = await RequestBody.ReadAsync(call, maxLength);
         var body = read.ToArray();
         if (problem is null)
         {

@@ -41,6 +41,21 @@ public sealed class HomeRequestTests
     }
 
     [Fact]
+    public async Task Imported_row_may_be_as_long_as_at_its_home()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(HomeAt("eu"), eu, us);
+        var row = $$"""{"text":"{{new string('x', 1 << 20)}}"}""";
+
+        Assert.Equal(413, (await us.SendAsync("PUT", Row, row, Patiently)).Status);
+        Assert.Equal(413, (await us.SendAsync("PUT", $"{Row}?import=false", row, Patiently)).Status);
+        await us.WriteAsync("PUT", $"{Row}?import=true", row, Patiently);
+
+        Assert.Equal(row, (await eu.GetAsync(Row)).Text);
+    }
+
+    [Fact]
     public async Task Entity_tags_are_those_of_the_site_that_was_asked()
     {
         await using var eu = await StartAsync("eu");
