@@ -308,7 +308,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     {
         // One element for each other node, and one for this one. The bound protects the stack: with samples of more
         // nodes than a cluster can have members, the span is empty and there is no median.
-        Span<long> readings = stackalloc long[_peerSamples.Count <= 64 ? _peerSamples.Count + 1 : 0];
+        var capacity = _peerSamples.Count <= ClusterConfiguration.MaximumMembers ? _peerSamples.Count + 1 : 0;
+        Span<long> readings = stackalloc long[capacity];
         var count = 0;
         foreach (var sample in _peerSamples.Values)
         {

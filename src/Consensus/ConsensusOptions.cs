@@ -102,7 +102,8 @@ public sealed record ConsensusOptions
     public int MaximumBatchBytes { get; init; } = 1 << 20;
 
     /// <summary>
-    /// The maximum number of entries in flight to a near majority. Proposals that arrive meanwhile share the next one.
+    /// The maximum number of entries that a leader has proposed and not applied yet. Proposals that arrive meanwhile
+    /// share the next entry. If the majority is far away (<see cref="Pacing.IsLong"/>), the proposer allows more.
     /// </summary>
     public int MaximumBatchesInFlight { get; init; } = 1;
 

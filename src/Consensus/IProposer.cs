@@ -140,7 +140,13 @@ public abstract record Proposal
     public sealed record Unknown(string Why) : Proposal;
 }
 
-/// <summary>What a follower needs for the session token of a revision that it has not applied yet.</summary>
-/// <param name="SharedRevision">A revision after which the leader has changed nothing that other sites need.</param>
-/// <param name="Time">The time of the leader's log.</param>
+/// <summary>
+/// How far the leader was when it responded to a forwarded write. The follower may answer its client before it has
+/// applied that write itself, and then builds the client's session token from these values.
+/// </summary>
+/// <param name="SharedRevision">
+/// A revision after which the leader has changed nothing that it shares with other sites (clusters). A client that
+/// moves to another site need not wait there for any later revision.
+/// </param>
+/// <param name="Time">The time of the last write that the leader has applied, in µs since 1970.</param>
 public sealed record LeaderMark(long SharedRevision, long Time);

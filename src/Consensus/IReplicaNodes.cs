@@ -46,8 +46,8 @@ internal sealed record ReplicaNodes(long Configuration, ImmutableArray<string> N
 internal interface IReplicaLink
 {
     /// <summary>
-    /// The round trip to give to <see cref="Pacing"/>. It is zero for a node that would serve the requests one after
-    /// the other, so that it gets one at a time.
+    /// The round trip from which <see cref="Pacing"/> decides how many requests may be in flight on a channel. It is
+    /// zero, which allows only one, if the other node is of an older version that serves one request at a time.
     /// </summary>
     TimeSpan PacingOf(PeerChannel channel) => TimeSpan.Zero;
 
@@ -80,7 +80,9 @@ internal interface IReplicaHandler
 
     /// <summary>Prepares the replicas for a member to gain or lose its vote, and waits briefly for that.</summary>
     /// <param name="node">The member.</param>
-    /// <param name="isAlive">Whether the member counts as alive. A dead one delivers no rows.</param>
+    /// <param name="isAlive">
+    /// Whether the member counts as alive. Only then can it pass its rows on to the other replicas.
+    /// </param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <returns>Why the change must wait; null when it may be made.</returns>
     ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation);

@@ -3,10 +3,14 @@ using System.Diagnostics;
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// Decides when a message may follow others whose responses are outstanding. On a short link it waits for them, and
-/// carries all that has gathered meanwhile. On a long link that would cost up to a round trip, so messages overlap.
-/// They are spread over the round trip, so that a burst does not use up the limit.
+/// Decides when a sender may send its next message to another node, while earlier ones await their responses. On a
+/// short link (a round trip below 10 ms), one message is in flight at a time, and the next one carries all that has
+/// gathered meanwhile. On a long link that wait would cost up to a round trip, so several are in flight.
 /// </summary>
+/// <remarks>
+/// For example, with a round trip of 80 ms, 32 messages leave at once. Further ones leave 5 ms apart, so that a burst
+/// does not use up the limit of 64 and leave later messages waiting for a whole round trip.
+/// </remarks>
 internal static class Pacing
 {
     /// <summary>The maximum number of messages in flight on a long link.</summary>
@@ -15,15 +19,19 @@ internal static class Pacing
     /// <summary>This many messages may be in flight without a gap between them.</summary>
     private const int Burst = MaxInFlight / 2;
 
+    /// <summary>Beyond the burst, the gap between two messages is the round trip divided by this.</summary>
     private const int GapsPerRoundTrip = 16;
 
-    private static readonly TimeSpan _longFrom = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _minLongRoundTrip = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan _maxGap = TimeSpan.FromMilliseconds(10);
 
     /// <summary>Whether messages overlap on a link with this round trip.</summary>
-    public static bool IsLong(TimeSpan roundTrip) => roundTrip >= _longFrom;
+    public static bool IsLong(TimeSpan roundTrip) => roundTrip >= _minLongRoundTrip;
 
-    /// <summary>How long the next message must wait: zero for not at all, and null for until a response.</summary>
+    /// <summary>
+    /// How long the next message must wait. Zero means that it may leave now, and null that it must wait for a
+    /// response.
+    /// </summary>
     public static TimeSpan? Delay(TimeSpan roundTrip, int inFlight, TimeSpan sinceLastSent)
     {
         if (inFlight >= (IsLong(roundTrip) ? MaxInFlight : 1))
@@ -37,7 +45,7 @@ internal static class Pacing
 }
 
 /// <summary>Counts messages in flight, and applies <see cref="Pacing"/>. The sender's lock guards it.</summary>
-/// <param name="roundTrip">Returns the duration of the sender's calls.</param>
+/// <param name="roundTrip">Returns the current round trip of the link.</param>
 /// <param name="retry">Called, without the lock, when a message that had to leave a gap may be sent.</param>
 internal sealed class Pacer(Func<TimeSpan> roundTrip, Action retry)
 {
@@ -45,7 +53,10 @@ internal sealed class Pacer(Func<TimeSpan> roundTrip, Action retry)
     private int _inFlight;
     private long _sentAt;
 
-    /// <summary>Counts a message, unless it must wait for the retry or for the end of another one.</summary>
+    /// <summary>
+    /// Counts a message as in flight, if it may leave now. Otherwise the sender must try again, when <c>retry</c> is
+    /// called or after its next <see cref="End"/>.
+    /// </summary>
     public bool TryStart()
     {
         var delay =

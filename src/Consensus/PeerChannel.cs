@@ -33,6 +33,6 @@ internal enum PeerChannel : byte
     /// <summary>Comparisons of complete replicas, which have no time bound.</summary>
     CopyComparisons = 9,
 
-    /// <summary>Heartbeats that pass large entries.</summary>
+    /// <summary>Heartbeats that would otherwise queue behind large entries on <see cref="Entries"/>.</summary>
     Heartbeats = 10,
 }

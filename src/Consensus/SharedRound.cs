@@ -11,6 +11,8 @@ internal sealed class SharedRound
     private readonly Func<Task<long?>> _round;
     private readonly Lock _gate = new();
     private readonly Pacer _pacer;
+
+    // The result of the round that starts next, which all waiting callers share; null while none waits.
     private TaskCompletionSource<long?>? _next;
 
     /// <param name="round">Runs one round. Its exception is passed to the round's waiters.</param>
@@ -53,11 +55,16 @@ internal sealed class SharedRound
         }
     }
 
+    /// <summary>
+    /// Starts the next round in the background, if callers wait for it and the pacer allows it. It is called when a
+    /// round has ended, and when the pacer's gap between two rounds has passed.
+    /// </summary>
     private void RunForWaiters(bool hasRoundEnded) =>
         BackgroundTasks.Forget("read index", OnFailure.EndNode, RunAsync(hasRoundEnded));
 
     private async Task RunAsync(bool hasRoundEnded)
     {
+        // Run rounds for as long as callers wait. From the second pass on, this loop's own round has just ended.
         for (; TakeWaiters(hasRoundEnded) is { } waiting; hasRoundEnded = true)
         {
             try
@@ -71,7 +78,10 @@ internal sealed class SharedRound
         }
     }
 
-    /// <summary>Takes the result that the callers of the next round wait for; null if none is to start.</summary>
+    /// <summary>
+    /// Tells the pacer of a round that has ended, and claims the next round. Returns the result that its callers wait
+    /// for; null if none waits, or the pacer does not allow a round yet.
+    /// </summary>
     private TaskCompletionSource<long?>? TakeWaiters(bool hasRoundEnded)
     {
         lock (_gate)

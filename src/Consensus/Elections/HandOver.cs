@@ -31,7 +31,10 @@ internal sealed class HandOver(
     TimeProvider time
 )
 {
-    /// <summary>The longest step: the order, the vote, a new connection, the first entry, and a read index.</summary>
+    /// <summary>
+    /// The round trips of the longest step, the successor's election: the order to campaign, the vote, a new
+    /// connection, the first entry, and a read index.
+    /// </summary>
     private const int RoundTripsPerStep = 6;
 
     private readonly AsyncLock _transferLock = new();
@@ -242,7 +245,9 @@ internal sealed class HandOver(
             .WaitAsync(term, index, limit.Token);
     }
 
-    // On a full link even the quickest call has queued, and writes must not pause for a multiple of that.
+    // The timeout of one step: an election timeout, plus the step's round trips. A round trip counts as at most half an
+    // election timeout, because on a saturated link it includes queueing, and writes must not pause for a multiple of
+    // that.
     private TimeSpan StepLimit(PeerMember successor)
     {
         var roundTrip = successor.Link!.RoundTripOf(PeerChannel.Entries).Ticks;

@@ -4,8 +4,9 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Elections;
 
 /// <summary>
-/// Counts the voters that respond to this node, while its priority is above the leader's. The leader knows only its own
-/// links, and must not hand over to a node that would leave a voter without a leader.
+/// Counts the other voters that respond to this follower, while its priority is above the leader's. The count goes to
+/// the leader with each reply to an append, and the leader checks it before it hands over to this node. For example, A
+/// leads, and B has a higher priority but can't reach C. If B took over, C would be left without a leader.
 /// </summary>
 /// <param name="wantsToLead">Whether this node outranks the leader, and would campaign on its order.</param>
 internal sealed class VoterReach(PeerTable peers, Func<bool> wantsToLead, ConsensusOptions options)
@@ -35,7 +36,8 @@ internal sealed class VoterReach(PeerTable peers, Func<bool> wantsToLead, Consen
     {
         try
         {
-            // An open connection proves nothing. A node that does not lead responds to this at once.
+            // An open connection does not prove that the voter responds, so send a request for a read index as a ping.
+            // A node that does not lead responds to it at once.
             await link.ConfirmAsync(token);
             return true;
         }

@@ -5,12 +5,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Forwarding;
 
 /// <summary>
-/// The batches of transactions that a follower is forwarding to one leader. Batches that arrive while a frame is in
-/// flight share the next one, which <see cref="Pacing"/> lets overlap with it on a long link.
+/// The queue through which a follower forwards writes to one leader. A batch is the transactions of one client request,
+/// and a frame is one message with several batches. Batches that arrive while a frame is in flight share the next one.
+/// If the leader is far away, <see cref="Pacing"/> lets several frames be in flight.
 /// </summary>
 /// <param name="link">The connection to the leader.</param>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
-/// <param name="maxAge">How long a frame is in flight before its <see cref="AbandonedWrites"/> are overdue.</param>
+/// <param name="maxAge">
+/// How long writes whose callers have given up may be in flight before the link counts as clogged. Large batches are
+/// then rejected (see <see cref="AbandonedWrites"/>).
+/// </param>
 internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, TimeSpan maxAge, TimeProvider time)
 {
     /// <summary>
@@ -39,6 +43,9 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, Time
     public ValueTask<Proposal[]?> ProposeAsync(ProposalBatch batch, CancellationToken cancellation) =>
         KeyOfRetry(batch) is { } key ? ProposeRetryAsync(key, batch, cancellation) : QueueAsync(batch, cancellation);
 
+    /// <summary>
+    /// The idempotency key, if the batch retries one large write whose caller gave up; otherwise null.
+    /// </summary>
     private IdempotencyOptions? KeyOfRetry(ProposalBatch batch)
     {
         if (batch.Transactions is not [var transaction] || !AbandonedWrites.IsLarge(transaction.Length))
@@ -52,7 +59,10 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, Time
         }
     }
 
-    /// <summary>Sends a probe, which reaches the leader after the first attempt, and so gets its outcome.</summary>
+    /// <summary>
+    /// Sends a probe in place of a retry: a tiny transaction that returns the outcome stored under the key. It reaches
+    /// the leader after the first attempt. Only if that has left no outcome is the retry itself sent.
+    /// </summary>
     private async ValueTask<Proposal[]?> ProposeRetryAsync(
         IdempotencyOptions key,
         ProposalBatch batch,
@@ -111,6 +121,9 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, Time
         return responses;
     }
 
+    /// <summary>
+    /// Records that a batch's caller has given up, if the batch is in flight (InFlightSince is not 0).
+    /// </summary>
     private void Abandon(PendingBatch pending)
     {
         lock (_gate)

@@ -97,6 +97,8 @@ internal sealed partial class PeerServer(
             {
                 if (frame.Kind == FrameKind.Append && hello.Channel is (PeerChannel.Entries or PeerChannel.Heartbeats))
                 {
+                    // Appends that have arrived together are stored as one, and each of their frames gets the same
+                    // reply.
                     var (append, entries, frames) = served.JoinAppends(frame.Body);
                     ThrowIfNoLongerServed(connection, hello);
                     var reply = await AppendAsync(hello.From, protocol, append, entries, connection.ConnectionClosed);
@@ -117,8 +119,9 @@ internal sealed partial class PeerServer(
                     identity.AdoptLineage?.Invoke(hello.Lineage);
                 }
 
-                // Read indexes and proposals wait for a majority, and replicas' writes for the disk, so they are served
-                // together. Any other request may depend on the one before it.
+                // Read indexes and proposals wait for a majority, and replicas' writes for the disk, so the next such
+                // request is read while this one still runs. Any other request must finish first, because the next may
+                // depend on it.
                 var response = RespondAsync(hello.From, hello.Channel, frame, connection.ConnectionClosed);
                 var overlaps =
                     hello.Channel is PeerChannel.Questions or PeerChannel.Proposals or PeerChannel.CopyWrites;

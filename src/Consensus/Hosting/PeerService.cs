@@ -21,10 +21,13 @@ internal sealed class PeerService(
     TimeProvider time
 ) : IPeerHandler
 {
+    // Goes with the response to forwarded writes, for the session tokens that the follower gives its clients.
     LeaderMark IPeerHandler.Mark
     {
         get
         {
+            // Shared is the last revision that changed something which other sites (clusters) share. The store knows no
+            // changes from before it was opened, so the revision at its opening is the lower bound.
             var changed = rows.SiteRevisions;
             return new LeaderMark(Math.Max(changed.Opened, changed.Shared), rows.Applied.Time);
         }

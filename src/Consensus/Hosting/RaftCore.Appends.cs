@@ -35,6 +35,7 @@ internal sealed partial class RaftCore
                 return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
                 {
                     Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
+                    // From these two, the leader decides whether to hand over its leadership, and to whom.
                     CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
                     VotersReached = _reach.Count,
                 };

@@ -23,8 +23,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     // Keeps the connections that an election needs open.
     private readonly PeerLinkWarmer _linkWarmer;
+
+    // Counts the voters that this node can reach, while it wants to take over because of its priority.
     private readonly VoterReach _reach;
 
+    // Tells a removed member of its removal.
     private readonly RemovalNotices _notices;
 
     // Does the leader's automatic work on the members, such as promoting a learner.

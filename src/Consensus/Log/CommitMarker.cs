@@ -4,11 +4,15 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// A small file beside the log's folder that records a committed entry. The newest rows may be in memory only, so
-/// without it a node would regard its last writes as uncommitted after a crash, and let a rolled-back majority replace
-/// them silently. The file is not synced, because an older value is still true.
+/// A small file beside the log's folder that records the index and the term of a committed entry. It is not synced,
+/// because an older value is still true.
 /// </summary>
 /// <param name="folder">The data folder.</param>
+/// <remarks>
+/// At startup, a node otherwise knows only from its rows how far the log was committed, and a crash loses the rows that
+/// were in memory. For example, entry 100 was committed, and the rows on disk end at 90. If a majority then returns
+/// with old copies, its leader could replace 91 to 100 unnoticed. With this file, the node detects that, and stops.
+/// </remarks>
 internal sealed class CommitMarker(IDisk disk, string folder)
 {
     /// <summary>Its name in the data folder.</summary>
@@ -18,6 +22,8 @@ internal sealed class CommitMarker(IDisk disk, string folder)
     private const int Bytes = (2 * sizeof(long)) + sizeof(ulong);
 
     private readonly string _path = Path.Combine(folder, FileName);
+
+    // The index that this process has recorded last.
     private long _written;
 
     /// <summary>The recorded index; 0 if the file is missing, torn or belongs to another log.</summary>

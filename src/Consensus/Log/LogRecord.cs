@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
 /// One record of a segment: a header of <see cref="HeaderBytes"/>, the payload, zeros up to a multiple of 8. Checksums
-/// are seeded with the segment's salt and the record's own offset, so that neither a recycled file's old bytes, nor a
-/// copy of a record inside someone's payload, nor a misdirected write is ever mistaken for a record.
+/// are seeded with the segment's salt (a random number) and the record's own offset. So neither a recycled file's old
+/// bytes, nor a copy of a record inside someone's payload, nor a misdirected write is ever mistaken for a record.
 /// </summary>
 /// <param name="Length">The payload's length in bytes.</param>
 /// <param name="Synced">
@@ -31,6 +31,15 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
     /// </summary>
     public const byte Mark = 255;
 
+    // Where the header's other fields are. It begins with the checksum of the whole record (8 bytes), and that of the
+    // header alone (4 bytes). Each checksum covers what follows it. The kind is one byte, followed by three zeros.
+    private const int HeaderChecksumAt = 8;
+    private const int LengthAt = 12;
+    private const int SyncedAt = 16;
+    private const int IndexAt = 24;
+    private const int TermAt = 32;
+    private const int PreviousTermAt = 40;
+
     /// <summary>The record's size in the file.</summary>
     public int Size => SizeOf(Length);
 
@@ -42,22 +51,20 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
     /// </summary>
     public void Write(Span<byte> target, ReadOnlySpan<byte> payload, ulong salt, long offset)
     {
-        // The header's fields, with their offsets: checksum of the record (0), checksum of the header (8), length (12),
-        // synced (16), kind (20), three zeros (21), index (24), term (32), previous term (40).
         var seed = Seed(salt, offset);
-        BinaryPrimitives.WriteInt32LittleEndian(target[12..], Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[16..], Synced);
+        BinaryPrimitives.WriteInt32LittleEndian(target[LengthAt..], Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[SyncedAt..], Synced);
         BinaryPrimitives.WriteUInt32LittleEndian(target[KindAt..], Kind);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], Index);
-        BinaryPrimitives.WriteInt64LittleEndian(target[32..], Term);
-        BinaryPrimitives.WriteInt64LittleEndian(target[40..], PreviousTerm);
+        BinaryPrimitives.WriteInt64LittleEndian(target[IndexAt..], Index);
+        BinaryPrimitives.WriteInt64LittleEndian(target[TermAt..], Term);
+        BinaryPrimitives.WriteInt64LittleEndian(target[PreviousTermAt..], PreviousTerm);
         BinaryPrimitives.WriteUInt32LittleEndian(
-            target[8..],
-            (uint)XxHash3.HashToUInt64(target[12..HeaderBytes], seed)
+            target[HeaderChecksumAt..],
+            (uint)XxHash3.HashToUInt64(target[LengthAt..HeaderBytes], seed)
         );
         payload.CopyTo(target[HeaderBytes..]);
         target[(HeaderBytes + Length)..Size].Clear();
-        BinaryPrimitives.WriteUInt64LittleEndian(target, XxHash3.HashToUInt64(target[8..Size], seed));
+        BinaryPrimitives.WriteUInt64LittleEndian(target, XxHash3.HashToUInt64(target[HeaderChecksumAt..Size], seed));
     }
 
     /// <summary>
@@ -68,32 +75,33 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
         record = default;
         if (
             source.Length < HeaderBytes
-            || (uint)XxHash3.HashToUInt64(source[12..HeaderBytes], Seed(salt, offset))
-                != BinaryPrimitives.ReadUInt32LittleEndian(source[8..])
+            || (uint)XxHash3.HashToUInt64(source[LengthAt..HeaderBytes], Seed(salt, offset))
+                != BinaryPrimitives.ReadUInt32LittleEndian(source[HeaderChecksumAt..])
         )
         {
             return false;
         }
 
         record = new LogRecord(
-            BinaryPrimitives.ReadInt32LittleEndian(source[12..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(source[16..]),
+            BinaryPrimitives.ReadInt32LittleEndian(source[LengthAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(source[SyncedAt..]),
             source[KindAt],
-            BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[40..])
+            BinaryPrimitives.ReadInt64LittleEndian(source[IndexAt..]),
+            BinaryPrimitives.ReadInt64LittleEndian(source[TermAt..]),
+            BinaryPrimitives.ReadInt64LittleEndian(source[PreviousTermAt..])
         );
         // Values that the writer never produces mean that this is not a record, even if the 32-bit checksum matches.
         return record.Length is >= 0 and <= MaximumLength
             && record.Synced <= offset
-            && source[21] == 0
-            && source[22] == 0
-            && source[23] == 0;
+            && source[KindAt + 1] == 0
+            && source[KindAt + 2] == 0
+            && source[KindAt + 3] == 0;
     }
 
     /// <summary>Whether all of the record, header, payload and padding, is as it was written.</summary>
     public static bool IsIntact(ReadOnlySpan<byte> record, ulong salt, long offset) =>
-        XxHash3.HashToUInt64(record[8..], Seed(salt, offset)) == BinaryPrimitives.ReadUInt64LittleEndian(record);
+        XxHash3.HashToUInt64(record[HeaderChecksumAt..], Seed(salt, offset))
+        == BinaryPrimitives.ReadUInt64LittleEndian(record);
 
     private static long Seed(ulong salt, long offset) => unchecked((long)(salt + (ulong)offset));
 }

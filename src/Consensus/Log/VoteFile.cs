@@ -5,7 +5,7 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>A term, and the candidate that this node voted for in it.</summary>
-/// <param name="Sequence">How many were saved before it.</param>
+/// <param name="Sequence">Rises with each save, and so tells which of two copies is newer.</param>
 /// <param name="VotedFor">An opaque name; empty for no vote.</param>
 internal readonly record struct Vote(long Sequence, long Term, ReadOnlyMemory<byte> VotedFor)
 {
@@ -24,21 +24,26 @@ internal static class VoteFile
     public const int Bytes = SecondCopyOffset + CopyBytes;
 
     private const int Version = 1;
+
+    // Where the fields of a copy are. It begins with the magic.
+    private const int VersionOffset = 8;
+    private const int NameLengthOffset = 12;
+    private const int SequenceOffset = 16;
+    private const int TermOffset = 24;
     private const int NameOffset = 32;
     private const int ChecksumOffset = NameOffset + Vote.MaximumName;
 
     private static ReadOnlySpan<byte> Magic => "RAFTVOTE"u8;
 
+    /// <summary>Encodes one copy. Its checksum is seeded with the offset that it will have in the file.</summary>
     public static void Write(Span<byte> target, in Vote vote, long offset)
     {
-        // The fields, with their offsets: magic (0), version (8), length of the name (12), sequence (16), term (24),
-        // name (32), checksum (96). The checksum is seeded with the copy's offset in the file.
         target[..CopyBytes].Clear();
         Magic.CopyTo(target);
-        BinaryPrimitives.WriteInt32LittleEndian(target[8..], Version);
-        BinaryPrimitives.WriteInt32LittleEndian(target[12..], vote.VotedFor.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(target[16..], vote.Sequence);
-        BinaryPrimitives.WriteInt64LittleEndian(target[24..], vote.Term);
+        BinaryPrimitives.WriteInt32LittleEndian(target[VersionOffset..], Version);
+        BinaryPrimitives.WriteInt32LittleEndian(target[NameLengthOffset..], vote.VotedFor.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(target[SequenceOffset..], vote.Sequence);
+        BinaryPrimitives.WriteInt64LittleEndian(target[TermOffset..], vote.Term);
         vote.VotedFor.Span.CopyTo(target[NameOffset..]);
         BinaryPrimitives.WriteUInt64LittleEndian(
             target[ChecksumOffset..],
@@ -52,21 +57,21 @@ internal static class VoteFile
     {
         if (
             source.Length < CopyBytes
-            || !source[..8].SequenceEqual(Magic)
+            || !source[..Magic.Length].SequenceEqual(Magic)
             || XxHash3.HashToUInt64(source[..ChecksumOffset], offset)
                 != BinaryPrimitives.ReadUInt64LittleEndian(source[ChecksumOffset..])
-            || BinaryPrimitives.ReadInt32LittleEndian(source[8..]) != Version
+            || BinaryPrimitives.ReadInt32LittleEndian(source[VersionOffset..]) != Version
         )
         {
             return null;
         }
 
-        var length = BinaryPrimitives.ReadInt32LittleEndian(source[12..]);
+        var length = BinaryPrimitives.ReadInt32LittleEndian(source[NameLengthOffset..]);
         return length is < 0 or > Vote.MaximumName
             ? null
             : new Vote(
-                BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
-                BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
+                BinaryPrimitives.ReadInt64LittleEndian(source[SequenceOffset..]),
+                BinaryPrimitives.ReadInt64LittleEndian(source[TermOffset..]),
                 source.Slice(NameOffset, length).ToArray()
             );
     }

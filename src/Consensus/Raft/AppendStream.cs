@@ -7,14 +7,17 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Sends one member the requests that its <see cref="AppendWindow"/> plans, for one leadership. It has no task of its
-/// own: the thread that brings news, such as an entry or a reply, sends what follows from it.
+/// Replicates a leader's log to one member, during one term. Its <see cref="AppendWindow"/> decides which request is
+/// next; this class reads the entries, sends the request, and passes the reply on. It has no task of its own: whichever
+/// thread appends an entry or receives a reply calls <see cref="Send"/>.
 /// </summary>
 internal sealed class AppendStream
 {
     private readonly Leadership _leader;
     private readonly IRaftLog _log;
     private readonly IPeerLink _link;
+
+    // Calls Send again when a request had to wait for a gap in time (see Pacing).
     private readonly Alarm _alarm;
 
     // Guards the window and _isSending.
@@ -68,7 +71,9 @@ internal sealed class AppendStream
         Send();
     }
 
-    /// <summary>Sends what is due. If another thread is sending, that one finds it.</summary>
+    /// <summary>
+    /// Sends the requests that are due. If another thread is sending, this returns, and that one sends them.
+    /// </summary>
     public void Send()
     {
         try
@@ -95,19 +100,19 @@ internal sealed class AppendStream
 
     private void SendAll()
     {
-        for (var isSender = false; Plan(isSender) is var (plan, view); isSender = true)
+        for (var isAlreadySender = false; Plan(isAlreadySender) is var (plan, view); isAlreadySender = true)
         {
             // Read outside the lock, because old entries come from the disk.
             var entries = plan.Last > plan.Previous ? _log.Read(plan.Previous + 1, plan.Last, plan.Bytes) : [];
             var previousTerm = plan.Previous == 0 ? 0 : _log.TermAt(plan.Previous);
             if (plan.IsBypass && previousTerm is null)
             {
-                // Every log matches before its first entry.
+                // The heartbeat's previous entry was compacted. Use index 0, at which every log matches.
                 (plan, previousTerm) = (plan with { Previous = 0, Last = 0 }, 0);
             }
 
-            // Check after reading: the entries may be a newer leader's, and must not be sent under the old term. If
-            // they were compacted meanwhile, the next plan sees that.
+            // Check the leadership only after reading, because a newer leader may have replaced the entries, and those
+            // must not be sent under the old term. If they were compacted meanwhile, the next plan sees that.
             var wereCompacted = previousTerm is null || (entries.Count == 0 && plan.Last > plan.Previous);
             if (_leader.HasEnded || wereCompacted)
             {
@@ -146,12 +151,16 @@ internal sealed class AppendStream
         return bytes;
     }
 
-    /// <summary>Plans the next request. The caller is the sending thread for as long as it gets one.</summary>
-    private (Append Plan, LeaderView View)? Plan(bool isSender)
+    /// <summary>
+    /// Plans the next request; null if there is none, or if another thread is sending. A caller that gets a plan
+    /// becomes the only sending thread, and must call again, with <paramref name="isAlreadySender"/>, until it gets
+    /// null.
+    /// </summary>
+    private (Append Plan, LeaderView View)? Plan(bool isAlreadySender)
     {
         lock (_gate)
         {
-            if (_isSending && !isSender)
+            if (_isSending && !isAlreadySender)
             {
                 return null;
             }
@@ -184,17 +193,21 @@ internal sealed class AppendStream
         AppendReply reply;
         try
         {
-            // Never continue on the sending thread: the reply may resume a reader, and nothing is sent meanwhile.
+            // Never continue on the thread that is in SendAll. The reply may resume a reader's code here, and nothing
+            // could be sent while that runs.
             reply = await Peer.AppendAsync(request, append.IsBypass, _leader.Ended)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (Exception lost)
             when (lost is MemberUnavailableException or OperationCanceledException or ObjectDisposedException)
         {
+            // A timeout is a cancellation, wrapped by the link's exception and then by the member's.
+            var isTimeout = lost.InnerException?.InnerException is OperationCanceledException;
+
             // However a request ends, it must leave the window. Otherwise the next probe would wait for ever.
             lock (_gate)
             {
-                _window.OnFailure(append, isTimeout: lost.InnerException?.InnerException is OperationCanceledException);
+                _window.OnFailure(append, isTimeout);
             }
 
             Send();

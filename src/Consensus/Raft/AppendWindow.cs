@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <param name="First">The first index in the leader's log.</param>
 /// <param name="Last">The last index that the member may get.</param>
 /// <param name="Committed">The leader's commit index.</param>
-/// <param name="Read">The number of the newest read. Reads are numbered as they begin.</param>
+/// <param name="Read">The number of the newest linearizable read. Reads are numbered as they begin.</param>
 /// <param name="RoundTrip">The link's round trip, for <see cref="Pacing"/>.</param>
 /// <param name="CanBypass">Whether the link can send a heartbeat past the entries in flight.</param>
 /// <param name="Now">The time, from any fixed start.</param>
@@ -30,9 +30,16 @@ internal readonly record struct LeaderView(
 /// <param name="Last">The index of its last entry; <paramref name="Previous"/> for a heartbeat.</param>
 /// <param name="Bytes">The bytes of its entries.</param>
 /// <param name="Committed">The commit index that it carries.</param>
-/// <param name="Read">The newest read that began before it. Its reply confirms no later one.</param>
-/// <param name="Epoch">Rises whenever the window goes back. A reply of an earlier epoch does not move it.</param>
-/// <param name="IsBypass">Whether it is a heartbeat that passes the entries in flight.</param>
+/// <param name="Read">
+/// The number of the newest read that began before this request. The reply confirms the leadership for that read and
+/// all earlier ones.
+/// </param>
+/// <param name="Epoch">
+/// The window's epoch when the request was planned. It rises each time that probing starts anew.
+/// </param>
+/// <param name="IsBypass">
+/// Whether it is a heartbeat that overtakes the entries in flight, on a connection of its own.
+/// </param>
 internal readonly record struct Append(
     long Previous,
     long Last,
@@ -48,18 +55,29 @@ internal readonly record struct Append(
 /// sockets. Replies may come late, in any order, or never: each proves only what its own request carried.
 /// </summary>
 /// <remarks>
-/// The window probes, with one request at a time, until the member accepts one. Then it streams: it sends the newest
-/// entries without waiting for replies, as <see cref="Pacing"/> and <see cref="MaxBytes"/> allow. A rejection or a
-/// failure makes it probe again.
+/// It keeps Raft's next index and match index for the member, and has two modes, as in etcd:
+/// <list type="bullet">
+/// <item>Probing: it sends one request at a time, and steps back until the member's log matches.</item>
+/// <item>Streaming: it sends new entries without waiting for replies, as <see cref="Pacing"/> allows.</item>
+/// </list>
+/// A rejection or a failure starts probing anew, in a new epoch. For example, requests for 11, 12 and 13 are in flight,
+/// and 11 is rejected. The rejections of 12 and 13 are then of an old epoch, and cause no further steps back.
+/// <see cref="AppendStream"/> calls <see cref="Plan"/>, then <see cref="TrySend"/>, and at last <see cref="OnReply"/>
+/// or <see cref="OnFailure"/> for each request.
 /// </remarks>
 /// <param name="next">The first index to send.</param>
 /// <param name="chunkBytes">The maximum bytes of entries in one request.</param>
 internal sealed class AppendWindow(long term, long next, int chunkBytes)
 {
-    /// <summary>No entries follow this many bytes in flight. They fill 200 Mbit/s at a round trip of 150 ms.</summary>
+    /// <summary>
+    /// With this many bytes in flight, no more entries are sent. That is enough to fill a link of 200 Mbit/s with a
+    /// round trip of 150 ms.
+    /// </summary>
     public const int MaxBytes = 4 << 20;
 
-    /// <summary>A heartbeat does not queue behind more bytes than this, and a probe carries no more.</summary>
+    /// <summary>
+    /// With more bytes than this in flight, heartbeats bypass them. It is also the limit for the entries of a probe.
+    /// </summary>
     public const int SmallBytes = 32 << 10;
 
     // The first index that was not sent. Match < _next.
@@ -70,12 +88,14 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     // How many entries the next rejection goes back. It doubles, because a deposed leader may have many to replace.
     private long _stepBack = 1;
 
-    // After a failure, and while the member needs a snapshot, probes carry no entries. All but the first of them wait
-    // for the next heartbeat.
+    // After a failure, and while the member needs a snapshot, probes carry no entries.
     private bool _isProbeEmpty;
+
+    // Whether to send nothing until the next heartbeat is due, so that a member that is down is not probed in a loop.
     private bool _isPaused;
 
-    // A snapshot may end far beyond the leader's first entry. The window then tries the end of the member's log once.
+    // A snapshot may take the member far beyond the leader's first entry. So when a member that needed one accepts a
+    // probe, _skipTo gets the last index of its log, and the next plan probes there. It is 0 otherwise.
     private bool _awaitsSnapshot;
     private long _skipTo;
 
@@ -89,7 +109,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     private int _bypasses;
     private TimeSpan _bypassedAt;
 
-    // What is owed to the member, and how much of it has been sent.
+    // The reasons to send a request even without entries: a heartbeat is due, a read waits for confirmation, or the
+    // member should learn a commit index. A read or a commit is owed while its wanted number is above the sent one.
     private bool _isHeartbeatDue;
     private long _wantedRead;
     private long _sentRead;
@@ -99,7 +120,10 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     /// <summary>The last index that the member is known to have on disk; 0 if that is unknown.</summary>
     public long Match { get; private set; }
 
-    /// <summary>The newest read after whose start the member was still in this term.</summary>
+    /// <summary>
+    /// The number of the newest read that the member has confirmed, by replying in this term to a request that was sent
+    /// after the read began.
+    /// </summary>
     public long ConfirmedRead { get; private set; }
 
     /// <summary>The last index that the member knows to be committed.</summary>
@@ -113,8 +137,9 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 
     /// <summary>Called once in each heartbeat interval.</summary>
     /// <returns>
-    /// Whether the member still counts for the leader's majority. It has one interval of grace, because the leader may
-    /// not have asked another member yet that has just come back.
+    /// Whether the member still counts for the leader's majority. It stops counting only when it is down at two
+    /// heartbeats in a row. Otherwise, if B fails just as C comes back, the leader would step down before it has tried
+    /// C.
     /// </returns>
     public bool OnHeartbeatDue()
     {
@@ -127,7 +152,10 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     public void Want(long read, long committed) =>
         (_wantedRead, _wantedCommit) = (Math.Max(_wantedRead, read), Math.Max(_wantedCommit, committed));
 
-    /// <summary>Returns the request to send now, if there is one.</summary>
+    /// <summary>
+    /// Returns the request to send now: a bypassing heartbeat, a probe, or the next one of the stream. Null if none is
+    /// due.
+    /// </summary>
     /// <param name="view">The leader.</param>
     /// <param name="retryIn">When to ask again even if nothing has happened; null for no need.</param>
     public Append? Plan(in LeaderView view, out TimeSpan? retryIn)
@@ -153,7 +181,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         var needsReply = _isHeartbeatDue || _wantedRead > _sentRead;
         if (needsReply && IsCongested(view))
         {
-            // This may arrive before the entries in flight, so it builds only on those that the member has.
+            // A heartbeat would queue behind the entries in flight, so bypass them. It may then arrive first, so its
+            // previous index is Match, which the member is known to have.
             var bypass = new Append(Match, Match, Bytes: 0, view.Committed, view.Read, _epoch, IsBypass: true);
             if (IsDue(Pacing.Delay(view.RoundTrip, _bypasses, view.Now - _bypassedAt), ref retryIn))
             {
@@ -171,17 +200,18 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return _requests == 0 ? append with { Bytes = Math.Min(chunkBytes, SmallBytes) } : null;
         }
 
-        // On a short link a commit travels with the next request, unless a read needs it. That saves half of the
-        // messages. On a long link a reader could not make up for the delay.
-        var commit = Math.Min(Pacing.IsLong(view.RoundTrip) ? view.Committed : _wantedCommit, _next - 1);
-        var isNeeded = hasEntries || needsReply || commit > _sentCommit;
+        // Streaming. On a short link, a new commit index waits for the next request unless a read needs it, which saves
+        // half of the messages. On a long link it is sent at once, because fetching it later would cost a reader too
+        // long.
+        var commitToSend = Math.Min(Pacing.IsLong(view.RoundTrip) ? view.Committed : _wantedCommit, _next - 1);
+        var isNeeded = hasEntries || needsReply || commitToSend > _sentCommit;
         return isNeeded && IsDue(Pacing.Delay(view.RoundTrip, _requests, view.Now - _sentAt), ref retryIn)
             ? append
             : null;
     }
 
     /// <summary>Records that a planned request is about to be sent.</summary>
-    /// <returns>False if the window has gone back since the plan. The request must then be dropped.</returns>
+    /// <returns>False if probing has started anew since the plan. The request must then be dropped.</returns>
     public bool TrySend(in Append append, in LeaderView view)
     {
         if (append.Epoch != _epoch)
@@ -201,7 +231,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             _sentCommit = Math.Min(append.Committed, append.Last);
         }
 
-        // A request that is slow to arrive leaves the heartbeat and the reads to one that passes it.
+        // This request serves as the heartbeat and confirms the reads, unless so many bytes are in flight that it will
+        // arrive late. Both then stay due, and the next plan sends a bypassing heartbeat.
         if (append.IsBypass || !IsCongested(view))
         {
             (_isHeartbeatDue, _sentRead) = (false, append.Read);
@@ -218,7 +249,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     {
         Release(append);
 
-        // A member that has lost its term receives entries, but may have promised a later leader to reject them.
+        // Whether the reply counts toward a majority. It does not if the member is in a later term. Nor does it if the
+        // member has lost its term with its disk: it may have promised a later leader to reject these entries.
         var counts = reply.Term <= term && reply.Recovery != RecoveryStage.TermUnknown;
 #if CHAOS
         counts |= reply.Term <= term && Mutant.Is(ReplicationMutants.CountUnknownTerm);
@@ -227,6 +259,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 #endif
         ConfirmedRead = counts ? Math.Max(ConfirmedRead, append.Read) : ConfirmedRead;
         Match = counts ? Match : 0;
+
+        // The reply to a bypassing heartbeat, or to a request of an old epoch, says nothing about where to continue.
         if (append.IsBypass || append.Epoch != _epoch)
         {
             return false;
@@ -236,6 +270,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         _isProbeEmpty = false;
         if ((HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
         {
+            // Accepted: the member's log matches up to the request's last entry, so stream from here.
             (_isProbing, _stepBack) = (false, 1);
             (_skipTo, _awaitsSnapshot) = (_awaitsSnapshot ? reply.LastIndex : 0, false);
             Match = counts ? Math.Max(Match, append.Last) : 0;
@@ -248,10 +283,13 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return false;
         }
 
-        // The member may have lost entries: its disk was lost, or its log was set aside.
+        // Rejected. Forget the match, because the member may have lost entries with its disk, or have set its log
+        // aside.
         Match = 0;
         if (reply.Term > term || append.Previous < first)
         {
+            // Stepping back can't help: this leader is deposed, or its log has no earlier entry, and the member needs a
+            // snapshot. Repeat an empty probe at each heartbeat.
             ProbeFrom(append.Previous + 1);
             (_isProbeEmpty, _isPaused) = (true, true);
 #if CHAOS
@@ -261,6 +299,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return _awaitsSnapshot;
         }
 
+        // Step back, at least to the end of the member's log, and at most to the start of the leader's.
         ProbeFrom(Math.Max(first, Math.Min(append.Previous + 1 - _stepBack, reply.LastIndex + 1)));
         _stepBack = Math.Min(_stepBack * 2, int.MaxValue);
         return false;
@@ -284,6 +323,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return;
         }
 
+        // After a first failure, an empty probe follows at once. If the request was such a probe already, the member is
+        // down, and the next one waits for a heartbeat.
         _isPaused = _isProbeEmpty;
         IsDown |= isTimeout || _isProbeEmpty;
         _isProbeEmpty = true;
@@ -293,6 +334,10 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         ProbeFrom(Math.Max(Match, append.Previous) + 1);
     }
 
+    /// <summary>
+    /// Whether a delay from <see cref="Pacing"/> allows sending now. If it is a time to wait, it becomes
+    /// <paramref name="retryIn"/>.
+    /// </summary>
     private static bool IsDue(TimeSpan? delay, ref TimeSpan? retryIn)
     {
         retryIn = delay > TimeSpan.Zero ? delay : retryIn;
@@ -303,6 +348,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 
     private void ProbeFrom(long index) => (_next, _epoch, _isProbing) = (index, _epoch + 1, true);
 
+    /// <summary>Stops counting a request as in flight.</summary>
     private void Release(in Append append)
     {
         _bypasses -= append.IsBypass ? 1 : 0;

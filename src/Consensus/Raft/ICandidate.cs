@@ -1,11 +1,15 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// This node's side of an election. <see cref="PeerMember"/> routes the library's vote requests to it.
+/// This node as a candidate in an election. The Raft library (DotNext) asks each <see cref="PeerMember"/> for a
+/// pre-vote and a vote, and the member passes those calls here. The <c>Elector</c> implements it, and sends the real
+/// requests.
 /// </summary>
 internal interface ICandidate
 {
-    /// <summary>Whether the library may begin an election in the term after this one.</summary>
+    /// <summary>
+    /// Whether the library may begin an election in the term after this one, as when this node has won a pre-vote.
+    /// </summary>
     bool IsCleared(long term);
 
     /// <summary>Runs the election of a term once, however many callers request it.</summary>

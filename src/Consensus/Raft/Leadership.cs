@@ -6,9 +6,10 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// This node's replication in one term in which it leads: a stream to each other member, and what their replies add up
-/// to. An entry is committed when a majority has it. A read is confirmed when a majority has replied to requests that
-/// were sent after it began.
+/// This node's replication during one term in which it leads. It has an <see cref="AppendStream"/> to each other
+/// member, and draws two conclusions from their replies. An entry is committed when a majority has it. A linearizable
+/// read is confirmed when a majority has replied to requests that were sent after the read began. "The library" is
+/// DotNext's Raft, which elects this node and makes it step down.
 /// </summary>
 /// <param name="currentTerm">Returns this node's term, which may rise before the library steps down.</param>
 /// <param name="state">Returns this node's state hash, which the members compare with their own.</param>
@@ -28,14 +29,22 @@ internal sealed class Leadership(
     CancellationToken ended
 )
 {
-    /// <summary>A voter that hangs delays one read by this time. Later reads skip it.</summary>
+    /// <summary>
+    /// A read first asks only the nearest voters that make a majority, and all voters after this time. So a voter that
+    /// hangs delays one read. Later reads skip it, because its stream is not idle.
+    /// </summary>
     private static readonly TimeSpan _nearestLimit = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>With slower voters, asking only some would save little, and often miss that limit.</summary>
+    /// <summary>
+    /// The longest round trip of a voter that counts as near. Asking only some of the slower ones would save little,
+    /// and often take longer than <see cref="_nearestLimit"/>.
+    /// </summary>
     private static readonly TimeSpan _maxNearRoundTrip = TimeSpan.FromMilliseconds(5);
 
     // Guards all fields. A stream's lock may be taken under it, but not the other way round.
     private readonly Lock _gate = new();
+
+    // The reads that wait for confirmation, with their numbers, oldest first.
     private readonly Queue<(long Read, TaskCompletionSource<bool> Confirmed)> _reads = new();
     private volatile AppendStream[] _streams = [];
     private Task _learnerHeartbeats = Task.CompletedTask;
@@ -52,8 +61,8 @@ internal sealed class Leadership(
     public bool HasEnded => ended.IsCancellationRequested || currentTerm() != term;
 
     /// <summary>
-    /// Whether this node's own disk holds a commit up. It then sends nothing, so that the others replace a leader whose
-    /// disk hangs.
+    /// Whether a commit has waited for this node's own disk for longer than a heartbeat interval. The streams then send
+    /// nothing, not even heartbeats, so that the others replace a leader whose disk hangs.
     /// </summary>
     public bool IsStalled =>
         Volatile.Read(ref _syncingSince) is not 0 and var since
@@ -66,12 +75,16 @@ internal sealed class Leadership(
     /// <summary>The number of the newest read that has begun.</summary>
     public long NewestRead => Volatile.Read(ref _newestRead);
 
-    /// <summary>The round trip to the nearest majority, for <see cref="Pacing"/>.</summary>
+    /// <summary>
+    /// The round trip within which a majority responds, for <see cref="Pacing"/>; zero if no majority responds. With
+    /// two other voters at 2 ms and 80 ms, it is 2 ms.
+    /// </summary>
     public TimeSpan RoundTrip
     {
         get
         {
-            // Of negated times, the highest that a majority reaches is the shortest. Silent voters come last.
+            // ReachedByMajority finds the highest value that a majority reaches. This needs the lowest, so negate the
+            // times. A voter that is down counts as infinitely far.
             var negated = quorum.ReachedByMajority(
                 own: 0,
                 term,
@@ -84,7 +97,8 @@ internal sealed class Leadership(
     /// <summary>The last entry that a member may get: only voters get entries that are not committed.</summary>
     public long LastIndexFor(PeerMember peer)
     {
-        // Read the log first. A member loses its vote before the entry that says so is appended, and must not get it.
+        // Read the log before the voters. A member leaves the voters before the entry that demotes or removes it is
+        // appended. In this order, it can never get that entry as a voter.
         var last = log.LastIndex;
         return peers.Voters.Contains(peer) ? last : progress.Committed;
     }
@@ -97,7 +111,8 @@ internal sealed class Leadership(
             var streams = _streams.Where(stream => !stream.Peer.IsClosed).ToList();
             foreach (var peer in peers.All.Where(peer => peer.IsRemote && (peer.Stream?.Term ?? 0) < term))
             {
-                // Assume that the member has all but this leader's first entry, or all if that is committed.
+                // Guess that the member is up to date, and start after the last entry. If that entry is not committed,
+                // like a new leader's first one, the member probably lacks it, so start with it.
                 var last = LastIndexFor(peer);
                 var next = last > progress.Committed ? last : last + 1;
                 var window = new AppendWindow(term, next, options.MaximumChunkBytes);
@@ -123,17 +138,23 @@ internal sealed class Leadership(
         }
     }
 
-    /// <summary>Commits what a majority has. If another thread is committing, that one finds it.</summary>
+    /// <summary>Commits what a majority has. If another thread is committing, this leaves the work to it.</summary>
     public void TryCommit()
     {
-        if (NextCommit(isCommitter: false) is > 0 and var index)
+        if (NextCommit(isAlreadyCommitter: false) is > 0 and var index)
         {
             BackgroundTasks.Forget("replication", OnFailure.EndNode, CommitAsync(index));
         }
     }
 
-    /// <summary>Whether a majority has followed this node at some moment after the call.</summary>
-    /// <param name="committed">A commit index that all voters are sent, because the reader may be any of them.</param>
+    /// <summary>
+    /// Confirms a linearizable read: returns true once a majority has replied to requests that were sent after this
+    /// call, and false if the leadership ends first.
+    /// </summary>
+    /// <param name="committed">
+    /// The commit index that the read will wait for. Every voter is told it, because the reader may be on any of them,
+    /// and can't apply that far before it knows of the commit.
+    /// </param>
     public async Task<bool> ConfirmAsync(long committed)
     {
         // Its continuation runs on the thread of the deciding reply, which saves a thread switch.
@@ -145,6 +166,8 @@ internal sealed class Leadership(
             _reads.Enqueue((read, confirmed));
         }
 
+        // Ask the nearest voters first, or all if that is null. A cluster with one voter needs no reply, so try to
+        // complete the read at once.
         var nearest = ChooseNearestVoters();
         Ask(nearest);
         CompleteReads();
@@ -161,11 +184,13 @@ internal sealed class Leadership(
 
         return await confirmed.Task;
 
+        // Asks the given voters, or all for null, to confirm the read. The others get only the commit index.
         void Ask(PeerMember[]? only)
         {
             foreach (var voter in peers.Others)
             {
-                voter.StreamIn(term)?.Want(only is null || Array.IndexOf(only, voter) >= 0 ? read : 0, committed);
+                var isAsked = only is null || Array.IndexOf(only, voter) >= 0;
+                voter.StreamIn(term)?.Want(isAsked ? read : 0, committed);
             }
         }
     }
@@ -184,7 +209,8 @@ internal sealed class Leadership(
                     return;
                 }
 
-                // This node counts itself, so check its term after the others' replies.
+                // Find the newest read that a majority has confirmed. This node counts as confirming every read, which
+                // is right only if it still leads. So check that after reading the others' replies.
                 var newest = quorum.ReachedByMajority(own: long.MaxValue, term, static stream => stream.ConfirmedRead);
                 leads = !HasEnded;
                 if (leads && oldest.Read > newest)
@@ -202,7 +228,9 @@ internal sealed class Leadership(
     private IEnumerable<AppendStream> Learners =>
         _streams.Where(stream => !stream.Peer.IsClosed && !peers.Voters.Contains(stream.Peer));
 
-    /// <summary>Times the heartbeats of members without a vote. The library's rounds do that for the voters.</summary>
+    /// <summary>
+    /// Triggers the heartbeats of members without a vote. The library's timer does that for the voters.
+    /// </summary>
     private async Task TimeLearnersAsync()
     {
         do
@@ -220,7 +248,7 @@ internal sealed class Leadership(
     {
         try
         {
-            for (; index > 0; index = NextCommit(isCommitter: true))
+            for (; index > 0; index = NextCommit(isAlreadyCommitter: true))
             {
                 // A leader counts itself, so it must have the entry too. Only a later term can have replaced it.
                 Volatile.Write(ref _syncingSince, Stopwatch.GetTimestamp());
@@ -238,12 +266,15 @@ internal sealed class Leadership(
         }
     }
 
-    /// <summary>The next index to commit, or 0. The caller is the committing thread while it gets one.</summary>
-    private long NextCommit(bool isCommitter)
+    /// <summary>
+    /// The next index to commit; 0 if there is none, or if another thread is committing. A caller that gets an index
+    /// becomes the only committer, and must call again, with <paramref name="isAlreadyCommitter"/>, until it gets 0.
+    /// </summary>
+    private long NextCommit(bool isAlreadyCommitter)
     {
         lock (_gate)
         {
-            if (_isCommitting && !isCommitter)
+            if (_isCommitting && !isAlreadyCommitter)
             {
                 return 0;
             }
@@ -255,11 +286,14 @@ internal sealed class Leadership(
     }
 
     /// <summary>
-    /// The other voters of a majority, so that a read does not wake them all; null when too few are near and idle.
+    /// Chooses the nearest idle voters that make a majority with this node, so that a read need not wake all voters.
+    /// Null if too few are near and idle.
     /// </summary>
     private PeerMember[]? ChooseNearestVoters()
     {
         var others = peers.Others;
+
+        // One other voter is needed among 3, and two among 4 or 5. Each pass picks the nearest that is not chosen yet.
         var chosen = new PeerMember[(others.Length + 1) / 2];
         for (var at = 0; at < chosen.Length; at++)
         {

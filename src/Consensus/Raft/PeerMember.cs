@@ -9,11 +9,16 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// A cluster member as the Raft library (DotNext) sees it: this node itself, or a remote node behind a link. It turns
-/// the library's calls into requests, and tracks the member's match index and health.
+/// A cluster member as the Raft library (DotNext) sees it: this node itself, or a remote node behind a link. It sends
+/// the member requests, and records what the replies say about its health.
 /// </summary>
 /// <param name="member">Its name and addresses.</param>
 /// <param name="link">The connections to it; null for this node itself.</param>
+/// <remarks>
+/// The library's own calls, the explicit interface methods, send nothing: this project sends the real requests, through
+/// <see cref="AppendAsync"/> and <see cref="RequestVoteAsync"/>, and only reports the results to the library. A round
+/// is the library's call of all voters, which a leader makes once in each heartbeat interval.
+/// </remarks>
 internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider time) : IRaftClusterMember, IDisposable
 {
     private readonly bool _remote = link is not null;
@@ -21,7 +26,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     // Vote requests wait for each other, so that one which is no longer needed by then is not sent.
     private readonly AsyncLock _voting = new();
 
-    // The library keeps this, and nothing depends on it.
+    // The interface requires a place for the library's own next index. This project's replication does not use it.
     private IRaftClusterMember.ReplicationState _libraryProgress;
     private RaftNode? _node;
     private volatile AppendStream? _stream;
@@ -79,7 +84,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     /// <summary>The last index that it is known to have on disk, in a leader's term; 0 if that is unknown.</summary>
     public long MatchIndex(long term) => StreamIn(term)?.Match ?? 0;
 
-    /// <summary>The stream of the newest leadership that has replicated to it.</summary>
+    /// <summary>
+    /// Replicates this node's log to the member. It is that of the last term in which this node has led; null for none.
+    /// </summary>
     public AppendStream? Stream
     {
         get => _stream;
@@ -204,8 +211,8 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         );
 
     /// <summary>
-    /// Called in each round, once in a heartbeat interval. The result says only whether the member responds:
-    /// <c>Replicated</c> makes the library commit nothing, and a round confirms no read.
+    /// Called in each round. It only tells the library whether the member responds, so that a leader without a majority
+    /// steps down. The result <c>Replicated</c> makes the library commit nothing.
     /// </summary>
     Task<Result<ReplicationStatus>> IRaftClusterMember.AppendEntriesAsync<TEntry, TList>(
         long term,

@@ -363,7 +363,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             return reader.ReadAsync<RaftEntry, RaftEntry[]>(entry, null, token);
         }
 
-        // The library's rounds carry no entries: Replicator sends those.
+        // A leader's library reads here what it would replicate. It gets nothing, because Replicator sends the entries.
         return reader.ReadAsync<RaftEntry, RaftEntry[]>([], null, token);
     }
 

@@ -5,8 +5,10 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Replicates a leader's log outside the library's rounds, which wait for each other, and so would cost a long link
-/// several round trips. It has a <see cref="Leadership"/> for as long as the library lets this node lead.
+/// Replicates a leader's log, in place of the Raft library (DotNext). The library replicates in rounds, each of which
+/// waits for the one before, so a write to distant members would take several round trips. Its rounds therefore only
+/// trigger the heartbeats (<see cref="OnRound"/>). The work is done by a <see cref="Leadership"/>, which this class
+/// creates for each term in which the library lets this node lead.
 /// </summary>
 /// <param name="raft">The library's node.</param>
 /// <param name="persistent">Knows the term in which this node was elected.</param>
@@ -36,11 +38,11 @@ internal sealed class Replicator(
         var index = await raft.AuditTrail.AppendAsync(entry, CancellationToken.None);
         leadership.Send();
 
-        // The only voter gets no reply that would commit it.
+        // Usually a reply triggers the commit. If this node is the only voter, none will come.
         leadership.TryCommit();
         if (entry.Kind == LogEntryKind.Configuration)
         {
-            // The new majority may have confirmed reads already.
+            // The voters have changed, and a majority of the new ones may have confirmed the waiting reads already.
             leadership.CompleteReads();
         }
 
@@ -64,6 +66,9 @@ internal sealed class Replicator(
         return voter.StreamIn(leadership.Term)?.OnHeartbeatDue() ?? true;
     }
 
+    /// <summary>
+    /// Creates the leadership of the current term, unless it exists. Null if this node does not lead.
+    /// </summary>
     private Leadership? Begin()
     {
         var term = persistent.LeaderTerm;
@@ -75,7 +80,8 @@ internal sealed class Replicator(
         Leadership leadership;
         lock (_gate)
         {
-            // The token is that of this term's leadership if the term is still the same afterwards.
+            // Read the token before checking the term. If the term is unchanged, the token belongs to this leadership,
+            // and not to a later one.
             var ended = raft.ConsensusToken;
             if (_newest?.Term >= term || raft.Term != term)
             {
@@ -84,7 +90,8 @@ internal sealed class Replicator(
 
             _newest = leadership = create(term, ended);
 
-            // The library cancels the token under its own lock, where no reader may continue.
+            // Fail the waiting reads when the leadership ends. Do it on the thread pool, because the library cancels
+            // the token under its own lock, and the readers' code must not run there.
             ended.UnsafeRegister(_ => ThreadPool.QueueUserWorkItem(_ => leadership.CompleteReads()), state: null);
         }
 

@@ -39,7 +39,8 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
         }
         else if (_slowInARow == 0 || time.GetElapsedTime(_slowEndedAt) >= took)
         {
-            // One pause delays all calls in flight, so those that overlap count once.
+            // Count a slow call only if it began after the last counted one had ended. Otherwise one pause, which
+            // delays all calls in flight, would look like several slow round trips.
             _quickest = _slowInARow == 0 || took < _quickest ? took : _quickest;
             (_slowInARow, _slowEndedAt) = (_slowInARow + 1, time.GetTimestamp());
         }

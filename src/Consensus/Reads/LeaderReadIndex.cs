@@ -3,8 +3,9 @@ using RaftCluster.Node.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Reads;
 
 /// <summary>
-/// Provides read indexes on the leader. It confirms the leadership with a round to a majority, which serves all callers
-/// that wait when it starts.
+/// Provides read indexes on the leader: the commit index that a linearizable read must wait for. The index is valid
+/// only if this node still leads, so a round of requests to a majority confirms that. One round serves all callers that
+/// wait when it starts.
 /// </summary>
 internal sealed class LeaderReadIndex(RaftNode raft, Replicator replicator, CommitProgress progress)
 {
@@ -19,8 +20,8 @@ internal sealed class LeaderReadIndex(RaftNode raft, Replicator replicator, Comm
 
     private async Task<long?> RoundAsync()
     {
-        // A new leader knows the cluster's commit index only once it has committed an entry in its own term. Should
-        // that be a later leadership by now, this one confirms nothing.
+        // A new leader knows the cluster's commit index only once it has committed an entry in its own term. If this
+        // node is re-elected between the two checks, "leadership" has ended, and ConfirmAsync returns false.
         if (replicator.Current is not { } leadership || !raft.LeadsWithCommit)
         {
             return null;

@@ -5,22 +5,23 @@ using RaftCluster.Node.Consensus.Telemetry;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// The calls on one socket. A request is sent without waiting for earlier responses, and the responses have the order
-/// of the requests. So each call reads its own response, after the call before it. Any failure closes the socket and
-/// fails all calls, so that a late response is never mistaken for another request's.
+/// Makes the calls to another node on one socket. A request is sent without waiting for earlier responses, and the
+/// responses have the order of the requests. So each call reads its own response, after the call before it has ended.
+/// Any failure closes the socket and fails all calls, so that a late response is never mistaken for another request's.
 /// </summary>
 /// <param name="socket">The socket, which this owns.</param>
-/// <param name="time">Measures the silence.</param>
+/// <param name="time">Measures how long the other node is silent.</param>
 internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisposable
 {
     private readonly Lock _gate = new();
 
-    // The sending, and the end, of the newest call. Neither task ever fails.
+    // The calls form two chains. A new call sends after _lastSent, when the previous request is written, and reads
+    // after _lastEnded, when the previous call has ended. Neither task ever fails.
     private Task _lastSent = Task.CompletedTask;
     private Task _lastEnded = Task.CompletedTask;
     private volatile bool _isClosed;
 
-    // Whether a silence has closed the socket.
+    // Whether the socket was closed because the other node was silent for too long.
     private volatile bool _hasTimedOut;
 
     // The bytes from _start to _end are received and not yet read. Only the call whose turn it is uses them.
@@ -80,7 +81,8 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
             await earlier.WaitAsync(token);
             if (_isClosed)
             {
-                // Any of the calls may be the first to report, and a broken connection would get a second try.
+                // If an earlier call has timed out, report a timeout here too. The sender may see this failure first,
+                // and would retry a connection that seems merely broken.
                 throw _hasTimedOut ? new OperationCanceledException() : new IOException("the connection was closed");
             }
 
@@ -135,11 +137,13 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
         TimeSpan silence
     )
     {
-        // Responses are small, so one read usually gets all of one, and the timer is set only once.
+        // The timer runs already, and is restarted only when a read has not brought the whole response. That is rare,
+        // because responses are small.
         for (var hasHeard = false; ; hasHeard = true)
         {
             while (TakeFrame() is { } frame)
             {
+                // A Receiving frame is no response. It only shows that the other node is still reading a long request.
                 if (frame.Kind != FrameKind.Receiving)
                 {
                     return frame;
@@ -161,6 +165,8 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
     private (FrameKind Kind, ReadOnlyMemory<byte> Body)? TakeFrame()
     {
         var unread = _buffer.AsMemory(_start.._end);
+
+        // The frame's length is in its head, whose last byte is the kind. Until the head is complete, wait for that.
         var length = Frame.HeadLength + (unread.Length < Frame.HeadLength ? 0 : Frame.BodyLengthOf(unread.Span));
         if (unread.Length >= length)
         {
@@ -168,6 +174,7 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
             return ((FrameKind)unread.Span[Frame.HeadLength - 1], unread[Frame.HeadLength..length]);
         }
 
+        // Move the incomplete frame to the start of a buffer that can hold all of it.
         if (_start > 0 || length > _buffer.Length)
         {
             _buffer = length > _buffer.Length ? new byte[length] : _buffer;

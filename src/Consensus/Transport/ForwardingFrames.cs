@@ -99,7 +99,10 @@ internal static class ForwardingFrames
 
     /// <summary>Builds the reply frame for some batches.</summary>
     /// <param name="responses">For each batch, the outcomes of its transactions; null when it was not accepted.</param>
-    /// <param name="leader">What the leader has applied; null to leave it out.</param>
+    /// <param name="leader">
+    /// How far the leader has applied, which the follower needs for its clients' session tokens. It is written after
+    /// the responses; null leaves it out.
+    /// </param>
     public static byte[] ProposeReply(IReadOnlyList<Proposal[]?> responses, LeaderMark? leader = null)
     {
         using var frame = new MemoryStream(256);

@@ -8,7 +8,7 @@ internal static partial class Frame
 {
     private const uint Magic = 0x31504352; // "RCP1"
 
-    // More than two names of 255 bytes and all numbers need.
+    // Enough for the two names, of at most 255 bytes each, and all numbers.
     private const int MaxHelloLength = 1024;
 
     /// <summary>The first frame of a connection: who calls, and which node it wants to reach.</summary>

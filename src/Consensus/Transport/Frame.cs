@@ -34,7 +34,7 @@ internal enum FrameKind : byte
     Propose = 16,
     ProposeReply = 17,
 
-    // Bytes of a long request are arriving. It precedes the response, and is none.
+    // Sent ahead of the response while a long request is still arriving, so that the caller does not time out.
     Receiving = 18,
 
     // The caller is no longer a member.
@@ -97,7 +97,7 @@ internal static partial class Frame
     public static byte[] Removed(long index, string message)
     {
         var text = Encoding.UTF8.GetBytes(message);
-        var frame = Head(FrameKind.Removed, 8 + text.Length, out var body);
+        var frame = Head(FrameKind.Removed, sizeof(long) + text.Length, out var body);
         body.I64(index);
         body.Bytes(text);
         return frame;
@@ -161,7 +161,7 @@ internal static partial class Frame
     public static AppendReply ReadAppendReply(ReadOnlyMemory<byte> body)
     {
         var reader = SpanReader.OfUntrusted(body.Span);
-        var reply = new AppendReply(reader.I64(), reader.I64(), (byte)reader.I64());
+        var reply = new AppendReply(Term: reader.I64(), LastIndex: reader.I64(), Response: (byte)reader.I64());
         if (reader.Remaining == 0)
         {
             return reply;
@@ -181,7 +181,7 @@ internal static partial class Frame
     /// <summary>Builds a frame whose body is a sequence of 64-bit numbers.</summary>
     public static byte[] Numbers(FrameKind kind, params ReadOnlySpan<long> numbers)
     {
-        var frame = Head(kind, 8 * numbers.Length, out var body);
+        var frame = Head(kind, sizeof(long) * numbers.Length, out var body);
         foreach (var number in numbers)
         {
             body.I64(number);
@@ -253,7 +253,7 @@ internal static partial class Frame
     /// <summary>Builds the frame that starts a snapshot: the sender's term, then the manifest.</summary>
     public static byte[] SnapshotBegin(long term, ReadOnlySpan<byte> manifest)
     {
-        var frame = Head(FrameKind.SnapshotBegin, 8 + manifest.Length, out var body);
+        var frame = Head(FrameKind.SnapshotBegin, sizeof(long) + manifest.Length, out var body);
         body.I64(term);
         body.Bytes(manifest);
         return frame;
@@ -285,11 +285,11 @@ internal static partial class Frame
     {
         var reader = ReadChecked(body.Span, "a snapshot's chunk was changed on its way");
         return new SnapshotChunk(
-            reader.I64(),
-            new UInt128(reader.U64BigEndian(), reader.U64BigEndian()),
-            (int)reader.I64(),
-            reader.I64(),
-            body[ChunkHeadLength..]
+            Term: reader.I64(),
+            Id: new UInt128(reader.U64BigEndian(), reader.U64BigEndian()),
+            File: (int)reader.I64(),
+            Offset: reader.I64(),
+            Bytes: body[ChunkHeadLength..]
         );
     }
 
@@ -305,7 +305,7 @@ internal static partial class Frame
     public static byte[] SnapshotReply(in SnapshotReply reply)
     {
         var reason = Encoding.UTF8.GetBytes(reply.Reason);
-        var frame = Head(FrameKind.SnapshotReply, (4 * 8) + reason.Length, out var body);
+        var frame = Head(FrameKind.SnapshotReply, (4 * sizeof(long)) + reason.Length, out var body);
         body.I64(reply.Term);
         body.I64((long)reply.Response);
         body.I64(reply.File);
@@ -318,11 +318,11 @@ internal static partial class Frame
     {
         var reader = SpanReader.OfUntrusted(body.Span);
         return new SnapshotReply(
-            reader.I64(),
-            (SnapshotResponse)reader.I64(),
-            (int)reader.I64(),
-            reader.I64(),
-            Encoding.UTF8.GetString(reader.Rest())
+            Term: reader.I64(),
+            Response: (SnapshotResponse)reader.I64(),
+            File: (int)reader.I64(),
+            Offset: reader.I64(),
+            Reason: Encoding.UTF8.GetString(reader.Rest())
         );
     }
 

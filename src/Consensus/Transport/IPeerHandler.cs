@@ -45,7 +45,10 @@ internal interface IPeerHandler
     /// </returns>
     ValueTask<Proposal[]?[]> ProposeAsync(ProposalBatch[] batches, CancellationToken token);
 
-    /// <summary>What this node has applied, for the response to proposals.</summary>
+    /// <summary>
+    /// How far this node has applied. It is added to the response to forwarded proposals, and the follower builds its
+    /// clients' session tokens from it.
+    /// </summary>
     LeaderMark Mark { get; }
 
     /// <summary>Handles a request from another replica of the tables without a leader.</summary>

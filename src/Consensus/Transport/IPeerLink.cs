@@ -29,8 +29,8 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     bool SupportsStreaming => false;
 
     /// <summary>
-    /// The duration of the quickest recent call with entries, questions, proposals or replicas' requests; zero before
-    /// the first.
+    /// The duration of the quickest recent call on a channel; zero before the first. It is available for the channels
+    /// of entries, read index queries, proposals and replicas.
     /// </summary>
     TimeSpan RoundTripOf(PeerChannel channel) => TimeSpan.Zero;
 
@@ -211,7 +211,10 @@ internal readonly record struct AppendReply(
     /// <summary>Whether its own connections to this leader fail.</summary>
     public bool CannotConnectToLeader { get; init; }
 
-    /// <summary>How many other voters respond to it; 0 unless it wants to lead for its priority.</summary>
+    /// <summary>
+    /// How many other voters respond to it. Only a follower whose priority is above the leader's counts them, so that
+    /// the leader can judge whether to hand over to it. Otherwise it is 0.
+    /// </summary>
     public byte VotersReached { get; init; }
 }
 

@@ -148,7 +148,8 @@ internal sealed class PeerLink : IPeerLink
             }
         }
 
-        // On a short link, the first heartbeat that must pass entries can open its connection in no time.
+        // This connection is for heartbeats that bypass large entries. Only a distant node needs it in advance; to a
+        // near one it opens quickly enough at its first use.
         if (SupportsStreaming && Pacing.IsLong(_entries.RoundTrip))
         {
             await _heartbeats.PrepareAsync(token);

@@ -13,7 +13,8 @@ internal readonly record struct ReceivedFrame(FrameKind Kind, ReadOnlyMemory<byt
 
 /// <summary>
 /// The server's end of a connection from another node: reads its frames, and writes the responses in the order of the
-/// requests. One loop calls it.
+/// requests. Only the loop of <c>PeerServer</c> for that connection calls it. An append is a leader's request with
+/// entries, or its heartbeat.
 /// </summary>
 internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDisposable
 {
@@ -27,7 +28,8 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
 
     private readonly PipeReader _input = connection.Transport.Input;
 
-    // What looking ahead has left: a frame that did not continue the one before, or a read that had to wait.
+    // JoinAppends reads ahead, and leaves one of these for the next ReadAsync: a frame that it could not join, or a
+    // read of the input that has not completed yet.
     private ReceivedFrame? _nextFrame;
     private ValueTask<ReadResult>? _nextRead;
 
@@ -38,7 +40,9 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
     /// <summary>How often the caller is told that a long request is arriving; null for never.</summary>
     public TimeSpan? ReportInterval { private get; set; }
 
-    /// <summary>Called with the term of an append that has arrived in part.</summary>
+    /// <summary>
+    /// Called with the leader's term while an append is still arriving, which shows that the leader is alive.
+    /// </summary>
     public Action<long>? OnPartialAppend { private get; set; }
 
     /// <summary>Reads the next frame into a new buffer; null at the end of the connection.</summary>
@@ -65,7 +69,9 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
                 return isEmpty ? null : throw new InvalidDataException("the connection ended within a frame");
             }
 
-            // The caller can't see its bytes arrive, because buffers on the way take them all at once.
+            // The frame is incomplete. Tell the other node at intervals that its bytes are arriving, so that it does
+            // not time out. It can't see that itself, because buffers on the way accept them all at once. The first
+            // incomplete read only starts the interval.
             if (reportedAt == 0)
             {
                 reportedAt = Stopwatch.GetTimestamp();
@@ -82,13 +88,16 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
     /// Joins an append with those that continue it and have arrived already, so that one sync serves them all.
     /// Otherwise a leader that sends more often than this disk syncs would build up a queue.
     /// </summary>
-    /// <returns>The joined request, and how many frames it stands for. Its response is that of each.</returns>
+    /// <returns>
+    /// The joined request, and how many frames it stands for. The caller sends its response once for each frame.
+    /// </returns>
     public (AppendRequest Request, LogEntry[] Entries, int Frames) JoinAppends(ReadOnlyMemory<byte> first)
     {
         var (request, entries) = Frame.ReadAppend(first);
         var (frames, bytes) = (1, first.Length);
         while (bytes < MaxJoinedBytes && frames < Pacing.MaxInFlight && ReadIfArrived() is { } frame)
         {
+            // A frame of another kind leaves "more" null.
             var (next, more) = frame.Kind == FrameKind.Append ? Frame.ReadAppend(frame.Body) : default;
             if (more is null || !request.IsContinuedBy(next))
             {
@@ -145,6 +154,7 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
         }
     }
 
+    /// <summary>The read that <see cref="ReadIfArrived"/> has left pending, or else a new one.</summary>
     private ValueTask<ReadResult> TakeRead()
     {
         var started = _nextRead;
@@ -152,7 +162,8 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
         return started ?? _input.ReadAsync(connection.ConnectionClosed);
     }
 
-    // PipeReader.TryRead would not do: under TLS it misses what has arrived and is not decrypted yet.
+    // Returns the next frame if all of it has arrived, and otherwise null, without waiting. It starts a real read,
+    // because under TLS PipeReader.TryRead misses what has arrived and is not decrypted yet.
     private ReceivedFrame? ReadIfArrived()
     {
         while (true)
@@ -176,7 +187,7 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
     /// <summary>Takes the first frame from the input; null if it is incomplete.</summary>
     private ReceivedFrame? Consume(ReadOnlySequence<byte> buffer)
     {
-        // The head, and the term with which an append begins.
+        // Copy the head (the length, and then the kind), and the term with which the body of an append begins.
         Span<byte> start = stackalloc byte[Frame.HeadLength + sizeof(long)];
         buffer.Slice(0, Math.Min(start.Length, buffer.Length)).CopyTo(start);
         var kind = (FrameKind)start[Frame.HeadLength - 1];

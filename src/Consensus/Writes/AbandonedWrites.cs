@@ -4,17 +4,26 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// The writes that were sent, and whose callers have given up. Their bytes can't be called back, and on a slow link
-/// each retry would queue behind them, time out too, and hold up all other writers. So no large write is sent while
-/// they are overdue, and a retry under the same idempotency key is sent as a <see cref="KeyProbe"/>.
+/// Tracks the writes that are still being sent although their callers have given up, so that retries don't clog a slow
+/// link. A leader's <see cref="Proposer"/> has one for its entries, and a follower for the batches that it forwards;
+/// "message" means either. The owner's lock guards it.
 /// </summary>
 /// <param name="maxAge">How long bytes are under way before they are overdue.</param>
-/// <remarks>The sender's lock guards it. A message is a leader's entry, or a batch that a follower forwards.</remarks>
+/// <remarks>
+/// For example, a write of 4 MiB needs 10 s on the link, and its client retries after 5 s. Bytes that were sent can't
+/// be called back, so each retry would queue behind the earlier copies, time out too, and hold up all other writers.
+/// There are two defences. While abandoned bytes are overdue, the owner rejects large writes. And for a retry with the
+/// same idempotency key, it first sends a <see cref="KeyProbe"/>: a tiny transaction that returns the outcome stored
+/// under that key.
+/// </remarks>
 internal sealed class AbandonedWrites(TimeSpan maxAge, TimeProvider time)
 {
     private const int MaxKeys = 64;
 
+    // For each message under way: when it was sent, and how many of its bytes are abandoned.
     private readonly Dictionary<object, (long SentAt, long Bytes)> _messages = [];
+
+    // The idempotency keys of the latest large writes that were abandoned, oldest first.
     private readonly List<IdempotencyOptions> _keys = [];
 
     /// <summary>Whether many of their bytes have been under way for too long.</summary>
@@ -62,8 +71,10 @@ internal sealed class AbandonedWrites(TimeSpan maxAge, TimeProvider time)
             _keys.Remove(key);
         }
 
+        // A probe is built to fail with this error when no outcome is stored under its key.
         return response.IsTableChanged();
     }
 
+    /// <summary>Forgets the keys, so that retries are sent in full.</summary>
     public void ForgetKeys() => _keys.Clear();
 }

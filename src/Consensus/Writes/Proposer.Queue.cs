@@ -17,16 +17,17 @@ internal sealed partial class Proposer
     private const int MaxEntriesOnLongLink = 1024;
 
     /// <summary>
-    /// Acquires an in-flight slot for a new entry. The caller is the proposing thread for as long as it gets one.
+    /// Acquires an in-flight slot for a new entry. A caller that gets one becomes the only proposing thread
+    /// (<c>_isProposing</c>), and must call again, with <paramref name="isAlreadyProposer"/>, until it gets null.
     /// </summary>
     /// <returns>
     /// The proposals that fit into the entry, which stay queued; null when no entry is to be made now.
     /// </returns>
-    private List<PendingProposal>? TryAcquireSlot(bool isProposer)
+    private List<PendingProposal>? TryAcquireSlot(bool isAlreadyProposer)
     {
         lock (_gate)
         {
-            if (_isProposing && !isProposer)
+            if (_isProposing && !isAlreadyProposer)
             {
                 return null;
             }
@@ -58,22 +59,26 @@ internal sealed partial class Proposer
         }
     }
 
-    /// <summary>Whether the waiting proposals need not wait for the entries in flight. Called under the lock.</summary>
+    /// <summary>
+    /// Whether another entry may be proposed beyond the usual limit of entries in flight. That is allowed if the
+    /// majority is far away, where waiting for a commit would cost a long round trip. Called under the lock.
+    /// </summary>
     private bool MayOverlap()
     {
         if (
             _inFlight >= MaxEntriesOnLongLink
             || _bytesInFlight >= AppendWindow.MaxBytes
             || !Pacing.IsLong(replicator.RoundTrip)
-            // Many small writes can fill a link too. While they are queued, their callers can still withdraw them.
+            // The link is clogged by writes whose callers have given up. Keep new ones in the queue, from which their
+            // callers can still withdraw them.
             || _abandoned.AreOverdue
         )
         {
             return false;
         }
 
-        // A closer estimate of the disk space needs the rows as the entries in flight will leave them. So either all
-        // fit for certain, or they wait and share an entry.
+        // The entries in flight and all waiting proposals must fit on the disk even at their worst-case costs. A closer
+        // estimate would need the rows as those entries will leave them, so otherwise the proposals wait.
         var room = (Admission?.MaxCostTogether ?? long.MaxValue) - _costInFlight;
         foreach (var proposal in _waiting)
         {
@@ -169,6 +174,7 @@ internal sealed partial class Proposer
                 return;
             }
 
+            // Its entry is still in flight. Record that, so that retries don't pile up behind it.
             if (pending.Batch.HoldsSlot && !pending.Task.IsCompleted)
             {
                 _abandoned.Add(pending.Batch, pending.Batch.ProposedAt, pending.Transaction.Span);

@@ -2,13 +2,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Writes;
 
-// The Proposer batches a leader's transactions into log entries. This part keeps the retry of a large write out of the
-// log, if its first attempt is already there (see AbandonedWrites).
+// The Proposer batches a leader's transactions into log entries. This part keeps a second copy of a large write out of
+// the log. When a caller gives up on a write that is already in an entry, _abandoned remembers its idempotency key. A
+// retry with that key is replaced by a probe: a tiny transaction that returns the outcome stored under the key.
 internal sealed partial class Proposer
 {
+    /// <summary>The idempotency key, if this is the retry of an abandoned large write; otherwise null.</summary>
     private IdempotencyOptions? KeyOfRetry(ReadOnlySpan<byte> transaction, Durability durability)
     {
-        // Without a commit, a probe would not tell whether the first attempt has an outcome.
+        // Durability.Leader responds before the entry is applied, so a probe would return no outcome.
         if (!AbandonedWrites.IsLarge(transaction.Length) || durability == Durability.Leader)
         {
             return null;
@@ -20,7 +22,10 @@ internal sealed partial class Proposer
         }
     }
 
-    /// <summary>Proposes a probe, which is applied after the first attempt, and so gets its outcome.</summary>
+    /// <summary>
+    /// Proposes a probe in place of a retry. It is applied after the first attempt, and so returns that attempt's
+    /// outcome. Only if there is none is the retry itself proposed.
+    /// </summary>
     private async ValueTask<Proposal> ProposeRetryAsync(
         IdempotencyOptions key,
         ReadOnlyMemory<byte> transaction,

@@ -42,8 +42,10 @@ internal sealed partial class Proposer(
     // The proposed batches whose callers still wait, by the request id in their entry.
     private readonly ConcurrentDictionary<RequestId, Batch> _batches = new();
     private readonly Queue<PendingProposal> _waiting = new();
-    private readonly AbandonedWrites _abandoned = new(options.ElectionTimeout, time);
     private long _waitingBytes;
+
+    // The writes in flight whose callers have given up. While they clog a slow link, large writes are rejected.
+    private readonly AbandonedWrites _abandoned = new(options.ElectionTimeout, time);
 
     // How many in-flight slots are taken, and the bytes and the worst-case cost of their batches.
     private int _inFlight;
@@ -90,11 +92,17 @@ internal sealed partial class Proposer(
         Durability durability,
         CancellationToken cancellation,
         bool deferred = false
-    ) =>
-        KeyOfRetry(transaction.Span, durability) is { } key
-            ? ProposeRetryAsync(key, transaction, durability, deferred, cancellation)
-        : NodeTrace.IsOn ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
-        : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
+    )
+    {
+        if (KeyOfRetry(transaction.Span, durability) is { } key)
+        {
+            return ProposeRetryAsync(key, transaction, durability, deferred, cancellation);
+        }
+
+        return NodeTrace.IsOn
+            ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
+            : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
+    }
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
     /// <param name="durability">When the response may be given.</param>
@@ -281,7 +289,7 @@ internal sealed partial class Proposer(
     {
         try
         {
-            for (var isProposer = false; TryAcquireSlot(isProposer) is { } next; isProposer = true)
+            for (var isAlreadyProposer = false; TryAcquireSlot(isAlreadyProposer) is { } next; isAlreadyProposer = true)
             {
                 // Check the disk space, outside the lock because that may read rows. Admit decides on the first few
                 // proposals, and marks those of them that don't fit as rejected. The others stay queued. TakeBatch
@@ -315,7 +323,8 @@ internal sealed partial class Proposer(
         _appliedTerm = term;
         lock (_gate)
         {
-            // Their entries may be lost, and a batch's item that follows its failed probe would lose its place.
+            // The entries of abandoned writes may be lost now, so send their retries in full (see Proposer.Retries.cs).
+            // Probing for a lost write first would put its retry behind the later transactions of the same request.
             _abandoned.ForgetKeys();
         }
 
