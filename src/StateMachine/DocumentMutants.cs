@@ -1,16 +1,23 @@
 #if CHAOS
 namespace RaftCluster.StateMachine;
 
-/// <summary>The names of deliberate bugs in documents, which chaos builds can enable to test their checks.</summary>
+/// <summary>
+/// The mutants of Yjs documents: deliberate bugs that the chaos harness enables by name, to show that its checks detect
+/// them. A document's updates are stored as rows. Each summary describes the wrong behaviour.
+/// </summary>
 public static class DocumentMutants
 {
-    /// <summary>The room responds to message 102 at once, even if updates are not yet stored.</summary>
+    /// <summary>An editor that asks whether its updates are stored gets a yes at once, even if they are not.</summary>
     public const string SayItIsSavedEarly = "say-saved-early";
 
-    /// <summary>A fold removes all rows, whatever the editor's state holds.</summary>
+    /// <summary>
+    /// An editor's complete state replaces all rows of its document (a fold), even those with updates that it lacks.
+    /// </summary>
     public const string FoldWithoutComparing = "fold-without-comparing";
 
-    /// <summary>An editor that syncs gets only the rows whose items it lacks.</summary>
+    /// <summary>
+    /// An editor that syncs gets the rows with insertions that it lacks, but not the other deletions.
+    /// </summary>
     public const string SendNoRemovals = "send-no-removals";
 
     /// <summary>All of them.</summary>

@@ -1,8 +1,10 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The entry format in which each feature first appears. A node must not use a feature until the cluster's state
-/// version has reached that format, because older members could not apply it. Features ask <see cref="Writable"/>.
+/// The format of log entries in which each feature first appears. The cluster's state version is the newest format that
+/// all members are known to read. A node must not use a feature until the state version has reached its format, because
+/// older members could not apply it. <see cref="Writable"/> makes that comparison. The readers of a format are the
+/// releases that can apply it.
 /// </summary>
 public static class EntryFormats
 {
@@ -38,7 +40,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers apply the offset of ids (<see cref="Notes.IdOffsetOf"/>).</summary>
     public const byte OfIdOffset = 6;
 
-    /// <summary>The oldest format that has <see cref="Notes.EncodeOffsetKeys"/>.</summary>
+    /// <summary>
+    /// The oldest format in which generated keys get that offset too (<see cref="Notes.EncodeOffsetKeys"/>).
+    /// </summary>
     public const byte OfOffsetKeys = 7;
 
     /// <summary>The oldest format whose entries begin <see cref="Timelines"/>.</summary>
@@ -68,7 +72,8 @@ public static class EntryFormats
     public const byte OfTrimmedLeases = 5;
 
     /// <summary>
-    /// The oldest format whose readers know that a site may block the writes to the shared rows whose home it is.
+    /// The oldest format whose readers know that a site may block the writes to the shared rows that only it may write
+    /// (whose home it is).
     /// </summary>
     public const byte OfBlockedHomes = 5;
 
@@ -83,7 +88,10 @@ public static class EntryFormats
     /// </summary>
     public const byte OfSpareOrigin = 6;
 
-    /// <summary>The oldest format whose readers fold the ended origins of shared rows.</summary>
+    /// <summary>
+    /// The oldest format whose readers shorten the version vectors of shared rows: they move (fold) the ids under which
+    /// a site no longer writes to one vector for the whole table.
+    /// </summary>
     public const byte OfFoldedOrigins = 7;
 
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>

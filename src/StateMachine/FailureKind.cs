@@ -45,8 +45,9 @@ public enum FailureKind : byte
     NotHome = 13,
 
     /// <summary>
-    /// The version vector of a shared row has no space for the site's spare origin. The same request succeeds once the
-    /// site has caught up with the others.
+    /// After a restart, a site writes under a temporary id (its spare origin) until it has caught up with the other
+    /// sites. The version vector of a shared row has no space for that id. The same request succeeds after the site has
+    /// caught up.
     /// </summary>
     TooManyOrigins = 14,
 

@@ -2,8 +2,9 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The mutants of placed tables. A <see cref="Mutant"/> is a deliberate bug that the chaos harness enables, to show
-/// that its checks would detect it. Each constant names one, and its summary describes the bug.
+/// The mutants of placed tables: tables without a leader, whose partitions each lie on only some nodes. The layout says
+/// on which. A <see cref="Mutant"/> is a deliberate bug that the chaos harness enables, to show that its checks would
+/// detect it. Each constant names one, and its summary describes the bug.
 /// </summary>
 public static class PlacementMutants
 {
@@ -36,7 +37,9 @@ public static class PlacementMutants
     /// <summary>An empty disk counts as the one that it replaces.</summary>
     public const string DiskByName = "disk-by-name";
 
-    /// <summary>Stand-ins count for writes that are not sloppy.</summary>
+    /// <summary>
+    /// Stand-ins, which keep a hinted row for a replica that is down, count for the quorum of a strict write.
+    /// </summary>
     public const string StandInCountsStrictly = "stand-in-counts-strictly";
 
     /// <summary>A hinted row is removed although the replicas have not received it.</summary>

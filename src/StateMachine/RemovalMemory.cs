@@ -2,7 +2,8 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Estimates the memory that a row needs while a transaction removes it. The overlay, the change record and the index
-/// of leases each hold its key.
+/// of leases each hold its key. So an estimate is a fixed number of bytes for their objects, plus several copies of the
+/// key. A node uses it to reject a removal that would not fit into memory.
 /// </summary>
 public static class RemovalMemory
 {
@@ -15,7 +16,10 @@ public static class RemovalMemory
     /// <summary>The bytes for a row's entries in indexes, given their number and size.</summary>
     public static long OfEntries(TableSize entries) => entries.Rows * OfRow(entries.Bytes / Math.Max(1, entries.Rows));
 
-    /// <summary>A very long key fills a block by itself, so flushes hold it again for their indexes.</summary>
+    /// <summary>
+    /// The length that counts for a key. Its bytes beyond the usual maximum count three times: such a key fills a
+    /// RocksDB block by itself, so a flush copies it into the file's index too.
+    /// </summary>
     private static long WeightOf(long keyLength) =>
         keyLength + (2 * Math.Max(0, keyLength - FieldLimits.MaximumKeyLength));
 }

@@ -1,7 +1,11 @@
 #if CHAOS
 namespace RaftCluster.StateMachine;
 
-/// <summary>The names of deliberate bugs in replication, which the simulations of consensus catch.</summary>
+/// <summary>
+/// The mutants of Raft's replication and leadership transfer: deliberate bugs that the simulations of consensus enable
+/// by name, and must detect. Each summary describes the wrong behaviour. A reply is a follower's response to an append
+/// request of the leader.
+/// </summary>
 public static class ReplicationMutants
 {
     /// <summary>A reply confirms the reads that began after its request was sent.</summary>
@@ -13,7 +17,7 @@ public static class ReplicationMutants
     /// <summary>The reply to a heartbeat acknowledges the entries that the heartbeat has passed.</summary>
     public const string CommitByHeartbeat = "commit-by-heartbeat";
 
-    /// <summary>The replies of a member that has lost its term count.</summary>
+    /// <summary>The leader counts the replies of a member that has lost its stored term.</summary>
     public const string CountUnknownTerm = "count-unknown-term";
 
     /// <summary>A request that got no response keeps its place in the window.</summary>
@@ -31,7 +35,7 @@ public static class ReplicationMutants
     /// <summary>A leader whose disk is low keeps the lead.</summary>
     public const string LeadWithLowDisk = "lead-with-low-disk";
 
-    /// <summary>Those in the choice of a successor.</summary>
+    /// <summary>The mutants in the choice of the next leader.</summary>
     public static readonly IReadOnlyList<string> OfPriorities =
     [
         HandOverToEqual,
@@ -40,7 +44,7 @@ public static class ReplicationMutants
         LeadWithLowDisk,
     ];
 
-    /// <summary>Those in the appends.</summary>
+    /// <summary>The mutants in the handling of append requests and their replies.</summary>
     public static readonly IReadOnlyList<string> OfAppends =
     [
         ConfirmByStaleReply,

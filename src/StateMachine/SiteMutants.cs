@@ -3,7 +3,8 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// The mutants of shared tables: deliberate bugs that the chaos harness enables by name, to show that its checks detect
-/// them (see <see cref="Mutant"/>). Each summary describes the wrong behaviour.
+/// them (see <see cref="Mutant"/>). Each summary describes the wrong behaviour. A site is one of the clusters that
+/// share a table, and an origin is an id under which it numbers its writes.
 /// </summary>
 public static class SiteMutants
 {
@@ -42,10 +43,10 @@ public static class SiteMutants
     /// <summary>A site never sends a record back to the site from which it came.</summary>
     public const string NoEcho = "send-no-echo";
 
-    /// <summary>Rows keep the origins that have ended.</summary>
+    /// <summary>The version vectors of rows keep the origins that are no longer used.</summary>
     public const string KeepEndedOrigins = "keep-ended-origins";
 
-    /// <summary>A site that starts writes under its usual origin at once.</summary>
+    /// <summary>A restarted site writes under its usual origin before it has caught up with the others.</summary>
     public const string NoSpareOrigin = "take-no-spare-origin";
 
     /// <summary>A site merges although another run of it has claimed its unsent writes.</summary>
@@ -60,7 +61,7 @@ public static class SiteMutants
     /// <summary>A read does not wait for what its session has seen at other sites.</summary>
     public const string ReadWithoutSites = "read-without-other-sites";
 
-    /// <summary>A write does not wait for that.</summary>
+    /// <summary>A write does not wait for what its session has seen at other sites.</summary>
     public const string WriteWithoutSites = "write-without-other-sites";
 
     /// <summary>A read returns the session token that it was sent.</summary>

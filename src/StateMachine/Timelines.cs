@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine;
 /// <param name="First">Its first revision. It ends where the next timeline begins.</param>
 public readonly record struct Timeline(ulong Id, long Term, long First);
 
-/// <summary>A revision in a form that no other history has.</summary>
+/// <summary>A revision with the id of its timeline. Unlike the number alone, this is never used twice.</summary>
 /// <param name="Timeline">The id of the revision's timeline; 0 if that is not known, as below state version 7.</param>
 public readonly record struct TimelinePosition(ulong Timeline, long Revision);
 
@@ -17,7 +17,10 @@ public enum PositionVerdict
     /// <summary>This history has it, or it names no timeline and so proves nothing.</summary>
     Belongs,
 
-    /// <summary>It is beyond this node's revision. It is lost if it still is after a linearizable read.</summary>
+    /// <summary>
+    /// It is beyond this node's revision. Either this node lags, or the position is lost. A linearizable read rules out
+    /// the former.
+    /// </summary>
     Ahead,
 
     /// <summary>This history went another way: the cluster has started on an earlier copy of its disks.</summary>
@@ -28,9 +31,14 @@ public enum PositionVerdict
 }
 
 /// <summary>
-/// Decides whether a position belongs to this history. A cluster can't know that it has started on a snapshot of its
-/// disks, but whoever has seen the lost revisions can prove it: their next leader began another timeline.
+/// The timelines of a store. They tell whether a position that a client or another site remembers still belongs to this
+/// history. A cluster that is started on an earlier copy of its disks can't notice that by itself, and uses revision
+/// numbers again.
 /// </summary>
+/// <remarks>
+/// For example, a client has read revision 100 in timeline A. The cluster restarts on disks from revision 90, and its
+/// next leader begins timeline B at 91. Once there is a new revision 100, it is in B, so the client's position is lost.
+/// </remarks>
 /// <param name="Listed">The newest timelines, oldest first.</param>
 /// <param name="Revision">The revision up to which the list is complete.</param>
 public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Revision)
@@ -76,7 +84,9 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
         return isBeforeList ? PositionVerdict.Forgotten : PositionVerdict.Lost;
     }
 
-    /// <summary>The list after an entry that has made revisions. A term's first begins a timeline.</summary>
+    /// <summary>
+    /// The list after a log entry that has created revisions. The first such entry of a term adds a timeline.
+    /// </summary>
     /// <param name="entry">The entry's id, which is random.</param>
     internal ImmutableArray<Timeline> After(RequestId entry, long term)
     {

@@ -1,8 +1,9 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// What may be written at a state version, because every member can read it. A feature asks here if it has an older
-/// way to write. <see cref="EntryFormats"/> describes each of these.
+/// Tells which features may be used at a state version, which is the newest entry format that all members are known to
+/// read. During a rolling upgrade a caller checks, for example, <c>Writable.At(version).Branches</c>, and uses the
+/// older way to write while that is false. Each property is described at its constant in <see cref="EntryFormats"/>.
 /// </summary>
 public readonly struct Writable
 {

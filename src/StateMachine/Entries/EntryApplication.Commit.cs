@@ -81,8 +81,8 @@ internal sealed partial class EntryApplication
         ref RangeRemoval? cleared
     )
     {
-        // If any table is shared, record the rows that have expired. Only from version 2 of the merge rules on is an
-        // expiry replicated as such.
+        // Mark the shared rows that the end of a lease has removed as expired, so that other sites can tell this from a
+        // client's delete. Version 1 of the rules for merging makes no such difference.
         if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
@@ -100,8 +100,8 @@ internal sealed partial class EntryApplication
             cleared ??= EndSharing(position, overlay);
         }
 
-        // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them. Merged
-        // changes renew leases too, and without shared rows the list is empty.
+        // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them. This needs
+        // no condition: changes from another site renew leases too, and without shared rows it does nothing.
         RowExpiry.RenewRecords(overlay, _shared);
     }
 

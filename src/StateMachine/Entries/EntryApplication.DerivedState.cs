@@ -24,9 +24,11 @@ internal sealed partial class EntryApplication
     // Counts the changes to the layouts of placed tables.
     private long _placementChanges;
 
-    // The last revisions that changed a shared row's record, a table's definition or this site's identity (shared), and
-    // a table's definition or any site's row (links). Other threads read both.
+    // The last revision that changed a shared row's version record, a table's definition or this site's identity. A
+    // client that has seen it, and moves to another site, must wait for it there. Other threads read it.
     private long _sharedRevision;
+
+    // The last revision that changed a table's definition or a row of $sites. Other threads check their caches by it.
     private long _linksRevision;
 
     /// <summary>
@@ -136,7 +138,7 @@ internal sealed partial class EntryApplication
                 );
                 break;
             case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
-                // The lease's row was created or removed. Moving a replicated deadline does both.
+                // The lease's row was created, removed, or both. A lease of shared rows is renewed by doing both.
                 RecordLeaseEvents(row);
                 break;
         }
@@ -151,8 +153,9 @@ internal sealed partial class EntryApplication
         var id = LeaseRecord.IdOf(row.Id.Key);
         var lease = row.Metadata.Exists ? LeaseRecord.Read(row.Value.Span) : null;
 
-        // A lease with a shared id has a replicated deadline, so the event has the time that is left by the leader's
-        // clock. The timers take that event as a renewal, so the replaced row needs no event for its end.
+        // A lease of shared rows (SharedId is not 0) has a deadline that all sites share, so the event has the time
+        // that is left by the leader's clock. The timers take it as a renewal, so the replaced row needs no event for
+        // its end.
         if (lease is { SharedId: not 0 })
         {
             var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);

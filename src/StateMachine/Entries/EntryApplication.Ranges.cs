@@ -22,7 +22,8 @@ internal sealed partial class EntryApplication
         // A condition is false, so the range stays. Only the changes of the else branch are written.
         if (!first.Succeeded)
         {
-            // Older entries must keep their effect, so this branch is checked only against unique indexes.
+            // Only unique indexes are checked here. Checking quotas or the rules of shared tables too would change the
+            // effect of entries that are already in the log.
             if (FindViolation(position, overlay) is { } violation)
             {
                 return violation;
@@ -70,8 +71,8 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>
-    /// Removes the entries of indexes that the last transaction has dropped or failed. A revision can clear only one
-    /// range, so each gets its own.
+    /// Empties the secondary indexes that the last transaction has dropped, or has marked as failed. The entries of
+    /// each index are a system table. A revision can clear only one range, so each index gets its own revision.
     /// </summary>
     private void ClearAbandonedEntries(ref AppliedPosition position)
     {

@@ -21,6 +21,7 @@ internal sealed partial class EntryApplication
         return FindViolation(position, overlay) ?? CheckQuotas(position, overlay);
     }
 
+    // Returns a failure if two rows would have the same values in a unique index; otherwise null.
     private Outcome.Failed? FindViolation(in AppliedPosition position, Overlay overlay) =>
         _indexed.Any && UniqueCheck.Of(overlay, _indexed) is { } index
             ? new Outcome.Failed(position.Revision, FailureKind.UniqueViolation, Operation: -1, index.Name)
@@ -37,7 +38,7 @@ internal sealed partial class EntryApplication
             return null;
         }
 
-        var changes = new SortedDictionary<string, TableSize>(StringComparer.Ordinal);
+        var sizeChanges = new SortedDictionary<string, TableSize>(StringComparer.Ordinal);
         foreach (var row in overlay.Changes)
         {
             var table = Encoding.UTF8.GetString(row.Id.Table);
@@ -51,10 +52,10 @@ internal sealed partial class EntryApplication
                 ? new TableSize(-1, -row.Id.Key.Length - _rows.FoundValue.Length)
                 : default;
             var added = row.Metadata.Exists ? new TableSize(1, row.Id.Key.Length + row.Value.Length) : default;
-            changes[table] = changes.GetValueOrDefault(table) + removed + added;
+            sizeChanges[table] = sizeChanges.GetValueOrDefault(table) + removed + added;
         }
 
-        foreach (var (table, change) in changes)
+        foreach (var (table, change) in sizeChanges)
         {
             var quota = _quotas.Find(table)!.Value;
             if (quota.FindViolation(table, _rows.SizeOf(Encoding.UTF8.GetBytes(table)), change) is { } reason)

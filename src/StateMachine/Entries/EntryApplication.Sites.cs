@@ -30,9 +30,10 @@ internal sealed partial class EntryApplication
         overlay = MergeTransactions(ref position, overlay, merge);
         if (_shared.HasHomes)
         {
-            // A home is the one site that may write a row. A client whose write was forwarded there is told the
-            // revision of step 3, such as 8, so the merged rows get their own, 7. If they had 8 too, the client could
-            // use 8 in If-Match, and overwrite another client's later write that arrived in the same merge.
+            // Commit the merged rows (say as revision 7) apart from step 3 (revision 8). The reason: a write may be
+            // forwarded to the row's home, the one site that may write it, and its client is then told revision 8. If
+            // the rows had 8 too, that client could send If-Match: 8, and overwrite another client's later write that
+            // arrived in the same merge.
             overlay = CommitMerged(ref position, overlay);
         }
 
@@ -109,8 +110,9 @@ internal sealed partial class EntryApplication
                 losses.Store(record.Versions.Newest!, ConflictRecord.WinnersOf(record), copiedFrom: sender);
                 break;
             case SiteChangeKind.CopiedLost:
-                // The sender itself got this version in a copy from a third site. With a source, this site would
-                // forward it as CopiedLost too, which no site checks, so a dropped version could circulate forever.
+                // The sender itself got this lost version in a copy from a third site. It is stored without copiedFrom,
+                // or this site would forward it as CopiedLost too. No site checks that kind, so a version that was
+                // dropped could then circulate forever.
                 losses.Store(record.Versions.Newest!, ConflictRecord.WinnersOf(record));
                 break;
             case SiteChangeKind.JustLost:
@@ -130,7 +132,8 @@ internal sealed partial class EntryApplication
                 new RowMerge(overlay, _shared, table, record.Key).ForgetTombstone(record.Versions);
                 break;
             case SiteChangeKind.Fold:
-                // This cluster's own leader moves a row's ended origins to the table's vector.
+                // This cluster's own leader shortens a row's version vector: the ids (origins) under which sites no
+                // longer write move to one vector for the whole table.
                 new RowMerge(overlay, _shared, table, record.Key).FoldOrigins(record.Versions.Seen);
                 break;
         }

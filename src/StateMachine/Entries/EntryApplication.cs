@@ -87,7 +87,7 @@ internal sealed partial class EntryApplication
         outcomes = new Outcome[reader.Header.Count];
         _storedOutcomes.Begin();
 
-        // Expect only prefetches rows, here and in Transact.
+        // Prefetch the rows that the entry will write. This affects only speed.
         _rows.Expect(reader);
         for (var i = 0; reader.Next(out var transaction); i++)
         {
@@ -101,7 +101,8 @@ internal sealed partial class EntryApplication
             ClearAbandonedEntries(ref position);
         }
 
-        // A term's first revision begins a timeline, whose id comes from the entry's random id.
+        // Record which revisions this term's leader has made (its timeline), under a random id from its first entry.
+        // Positions that clients remember include that id, which reveals a cluster that has gone back in time.
         if (reader.Header.Format >= EntryFormats.OfTimelines && position.Revision > before.Revision)
         {
             _rows.Timelines = new Timelines(_rows.Timelines, before.Revision).After(reader.Header.RequestId, term);
@@ -125,7 +126,8 @@ internal sealed partial class EntryApplication
         }
 
         var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
-        // A retry can succeed with a newer definition, or once the site has caught up, so neither failure is stored.
+        // Two failures are not stored, because a retry can succeed: TableChanged with the table's newer definition, and
+        // TooManyOrigins once this site has caught up with the other sites.
         var isTemporary = outcome is Outcome.Failed { Kind: FailureKind.TableChanged or FailureKind.TooManyOrigins };
         if (frame.Key is { } keyToStore && !isTemporary)
         {
@@ -197,7 +199,8 @@ internal sealed partial class EntryApplication
             return new Outcome.Rejected(position.Revision, current.Revision);
         }
 
-        // Most commands need no overlay: all that no lease, exceeded quota, system table or shared table affects.
+        // Most commands are written directly. One needs an overlay if it involves a lease, an index, an exceeded quota,
+        // a system table or a shared table.
         return _direct.CanApply(command, current)
             ? WriteDirectly(ref position, command, current)
             : WriteThroughOverlay(ref position, command, fences);

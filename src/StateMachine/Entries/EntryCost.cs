@@ -61,8 +61,9 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     // False if no shared row has a version record, which saves looking them up.
     private readonly bool _hasVersionRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
 
-    // For each table that was looked at, the cost of a row's entries in indexes. Null if no table has an index.
-    private readonly Dictionary<string, long>? _costOfEntries = rows.SizeOf(SystemTables.Indexes).Rows > 0 ? [] : null;
+    // Caches the results of IndexCostOf. Null if no table has a secondary index.
+    private readonly Dictionary<string, long>? _indexCostByTable =
+        rows.SizeOf(SystemTables.Indexes).Rows > 0 ? [] : null;
 
     // The longest value so far of a put whose key is generated. Its key is not known here, so no hash can track it.
     private long _maxValueWithGeneratedKey;
@@ -179,7 +180,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             case Operation.Put { Key.IsEmpty: true } generated:
                 // An empty key is generated when the put is applied. The row is new, so it replaces nothing.
                 _maxValueWithGeneratedKey = Math.Max(_maxValueWithGeneratedKey, generated.Value.Length);
-                Bytes += StoredLength(generated.Value.Length) + CostOfEntries(generated.Table);
+                Bytes += StoredLength(generated.Value.Length) + IndexCostOf(generated.Table);
                 break;
             case Operation.Put { Table: SystemTables.Tables } define:
                 CountReplacement(define.Table, define.Key.Span, define.Value.Length);
@@ -201,7 +202,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 CountEach(rows.RowsOfLease(renewal.Lease), CountRenewal);
                 break;
             case Operation.StepIndex step:
-                Bytes += step.Keys.Length * CostOfEntries(step.Table);
+                // One step of building a secondary index, for the listed rows.
+                Bytes += step.Keys.Length * IndexCostOf(step.Table);
                 break;
             case Operation.MergeChanges merge:
                 CountChangesFromSite(merge);
@@ -255,7 +257,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         // A table that is counted in full includes this row already.
         var row = TryCountInFull(table) ? 0 : LengthOfRow(table, key);
-        Bytes += 2 * CostOfEntries(table);
+        Bytes += 2 * IndexCostOf(table);
         Bytes += BytesPerChange + row + (2 * LengthOfVersionRecord(table, key)) + AddGrowth(table, key, writtenBytes);
     }
 
@@ -267,7 +269,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         var newLength =
             LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + AddGrowth(table, key, writtenBytes);
-        Bytes += BytesPerChange + (2 * (newLength + CostOfEntries(table)));
+        Bytes += BytesPerChange + (2 * (newLength + IndexCostOf(table)));
     }
 
     /// <summary>
@@ -316,16 +318,16 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
     private void CountRangeRemoval(string table, KeyRange range)
     {
-        // A table's size leaves out its version records and entries, so with any, even a small table is scanned.
-        var ofEntries = CostOfEntries(table);
-        if (_hasVersionRecords || ofEntries > 0 || !TryCountInFull(table))
+        // A table's size leaves out its version records and index entries. If there are any, scan even a small table.
+        var indexCost = IndexCostOf(table);
+        if (_hasVersionRecords || indexCost > 0 || !TryCountInFull(table))
         {
             CountEach(
                 rows.Range(table, range, rows.Position.Revision),
                 row =>
                     Bytes +=
                         BytesPerChange
-                        + ofEntries
+                        + indexCost
                         + row.Key.Length
                         + row.Value.Length
                         + LengthOfVersionRecord(table, row.Key.Span)
@@ -374,13 +376,13 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     }
 
     /// <summary>The cost of adding or removing a row's entries in all indexes of its table.</summary>
-    private long CostOfEntries(string table)
+    private long IndexCostOf(string table)
     {
         var cost = 0L;
-        if (_costOfEntries is not null && !_costOfEntries.TryGetValue(table, out cost))
+        if (_indexCostByTable is not null && !_indexCostByTable.TryGetValue(table, out cost))
         {
             var entries = TableIndex.EntriesPerRow(rows, table);
-            _costOfEntries[table] = cost = (entries.Rows * BytesPerChange) + (2 * entries.Bytes);
+            _indexCostByTable[table] = cost = (entries.Rows * BytesPerChange) + (2 * entries.Bytes);
         }
 
         return cost;

@@ -11,7 +11,9 @@ public interface IStateMachine : IDisposable
     /// <summary>The position of the last applied entry. Safe to read from any thread.</summary>
     AppliedPosition Applied { get; }
 
-    /// <summary>The timelines up to the last applied entry. Safe to read from any thread.</summary>
+    /// <summary>
+    /// Which leader made which revisions, up to the last applied entry. Safe to read from any thread.
+    /// </summary>
     Timelines Timelines => new([], Applied.Revision);
 
     /// <summary>The position that is safe on this node's disk: the log must keep every entry after its index.</summary>
@@ -72,7 +74,10 @@ public interface IStateMachine : IDisposable
     /// <summary>How many indexes a write of a table's row must maintain. Safe from any thread.</summary>
     int IndexCountOf(string table) => 0;
 
-    /// <summary>When it last changed what concerns other sites. Safe from any thread.</summary>
+    /// <summary>
+    /// The last revisions that changed shared rows, table definitions or the links to other sites. Safe from any
+    /// thread.
+    /// </summary>
     SiteRevisions SiteRevisions => new(Applied.Revision, Applied.Revision, Applied.Revision);
 
     /// <summary>How many conflicts the rows of shared tables have. Safe from any thread.</summary>
@@ -87,7 +92,7 @@ public interface IStateMachine : IDisposable
     /// </summary>
     void Flush();
 
-    /// <summary>Whether nothing is left to be done by <see cref="Settle"/>.</summary>
+    /// <summary>Whether <see cref="Settle"/> has no rows of deleted ranges left to move.</summary>
     bool IsSettled => true;
 
     /// <summary>

@@ -1,9 +1,14 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it fails with
-/// <see cref="FailureKind.TableChanged"/>, and stores no outcome. If the key is known, it returns the stored one.
+/// A probe is a tiny transaction that asks through the log whether a request with an idempotency key was applied. For
+/// example, a follower sends one before it forwards the retry of a large write, which it then may not need to send.
 /// </summary>
+/// <remarks>
+/// If the key is known, the probe gets the stored outcome, as any retry does. Otherwise the probe itself runs. It
+/// requires a table definition with the revision <c>long.MaxValue</c>, which never exists, and so fails with
+/// <see cref="FailureKind.TableChanged"/>. That failure is not stored under the key, so the real request can follow.
+/// </remarks>
 public static class KeyProbe
 {
     private static readonly byte[] _transaction = EntryCodec.EncodeTransaction(
@@ -16,7 +21,8 @@ public static class KeyProbe
     /// <summary>The idempotency key of an encoded transaction; null if it has none.</summary>
     public static IdempotencyOptions? KeyOf(ReadOnlySpan<byte> transaction)
     {
-        // A follower of a later release may forward what this code can't read. It is rejected as too new.
+        // A follower of a later release may forward a format that this code can't read. Such a transaction is rejected
+        // elsewhere, so its key does not matter.
         if (EntryCodec.FormatOf(transaction) > EntryCodec.Format)
         {
             return null;

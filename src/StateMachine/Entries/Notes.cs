@@ -4,8 +4,15 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
-/// the state hash. They record that etcd clients were seen, the last write that the quota of <c>kv</c> rejected, the
-/// id offset, that generated keys have it too, skipped revisions, and the <see cref="Timelines"/>.
+/// the state hash. These notes exist:
+/// <code>
+/// etcd-clients   that clients of etcd's API were seen
+/// refused-write  the size of the last write that the quota of the table kv rejected
+/// id-offset      a number that is added to new fences and lease ids, so that none repeats after a restore
+/// offset-keys    that keys which are generated from revisions get that offset too
+/// skipped-to     the revision to which a restore has jumped
+/// timelines      which leader made which revisions: see <see cref="Timelines"/>
+/// </code>
 /// </summary>
 /// <remarks>
 /// The transaction that sets a note looks like a read: it gets one key of the empty table <c>$notes</c>. Nodes

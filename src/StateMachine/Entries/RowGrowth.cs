@@ -4,13 +4,16 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>The most that one operation can add to a row.</summary>
+/// <summary>
+/// An estimate of the bytes that one operation can add to a row. Before a write is proposed, the node checks it against
+/// the caller's limit on stored bytes.
+/// </summary>
 /// <param name="Key">The row's key; empty if it is generated.</param>
 /// <param name="Bytes">The length of what is written.</param>
-/// <param name="Replaces">Whether that takes the place of the row's value.</param>
+/// <param name="Replaces">True if it replaces the value, as a put does; false if it adds to it.</param>
 public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, long Bytes, bool Replaces)
 {
-    // About what a lock's row has beside its texts.
+    // The approximate bytes of a lock's row besides its owner and guards, and of each guard besides its two names.
     private const int LockOverhead = 128;
     private const int GuardOverhead = 32;
 
@@ -23,7 +26,10 @@ public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, 
     public static IEnumerable<RowGrowth> Of(IEnumerable<Operation> operations) =>
         operations.Select(OfOne).OfType<RowGrowth>();
 
-    /// <summary>By how many bytes of keys and values it can enlarge its table.</summary>
+    /// <summary>
+    /// The bytes by which the table can grow, given its current rows. For example, a put of 100 bytes over a value of
+    /// 70 adds 30. A new row adds its key too.
+    /// </summary>
     public long Over(IRowReader rows) =>
         !Key.IsEmpty && rows.Get(Table, Key.Span, rows.Position.Revision) is { } row
             ? Math.Max(0, Bytes - (Replaces ? row.Value.Length : 0))
@@ -42,6 +48,7 @@ public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, 
                 (add.Column?.Length ?? 0) + WrittenOutLength(add.Amount.Span),
                 Replaces: false
             ),
+            // MergeRow has its key only inside its record. Touches() extracts it.
             Operation.MergeRow merge => new(merge.Table, merge.Touches()[0].Start, merge.Record.Length, Replaces: true),
             Operation.AcquireLock acquire => new(
                 acquire.Table,
@@ -55,7 +62,7 @@ public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, 
     private static int LengthOf(Guard guard) =>
         GuardOverhead + guard.Table.Length + Encoding.UTF8.GetByteCount(guard.Prefix);
 
-    // A sum is stored without an exponent.
+    // The length of a number in plain digits. A sum is stored that way, so adding "1e30" takes about 30 bytes more.
     private static long WrittenOutLength(ReadOnlySpan<byte> number)
     {
         var at = number.IndexOfAny((byte)'e', (byte)'E');

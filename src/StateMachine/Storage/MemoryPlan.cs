@@ -1,9 +1,10 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Divides the heap's size among RocksDB, the program, consensus and requests. In a container the heap is three
-/// quarters of the limit; the last quarter is for code, stacks, sockets and RocksDB's write buffers. All values are
-/// bytes, unless they are described as a number.
+/// The memory budgets of a node, each a fraction of the limit of the managed heap. RocksDB's caches are native memory,
+/// but they are deducted from that limit too, which leaves less for <see cref="Requests"/>. In a container the heap's
+/// limit is three quarters of the container's; the last quarter is for code, stacks, sockets and write buffers. All
+/// values are bytes, unless they are described as a number.
 /// </summary>
 /// <param name="Heap">The heap's size in bytes.</param>
 public sealed record MemoryPlan(long Heap)
@@ -13,13 +14,13 @@ public sealed record MemoryPlan(long Heap)
     /// <summary>The plan of this process. No other code reads the heap's size.</summary>
     public static MemoryPlan OfProcess { get; } = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
 
-    /// <summary>RocksDB's cache of rows.</summary>
+    /// <summary>RocksDB's block cache for the replicated rows.</summary>
     public long RowCache => Math.Min(Heap / 8, 256 * MiB);
 
-    /// <summary>The cache of written rows. Like the write buffers, it lies outside the heap's share.</summary>
+    /// <summary>The cache of recently written rows. Like the write buffers, it comes out of the last quarter.</summary>
     public long WrittenRows => Math.Min(Heap / 48, 256 * MiB);
 
-    /// <summary>RocksDB's cache of rows without a leader.</summary>
+    /// <summary>RocksDB's block cache for the tables without a leader.</summary>
     public long ReplicaCache => Math.Min(Heap / 16, 64 * MiB);
 
     /// <summary>The indexes and bounds of RocksDB's files.</summary>

@@ -9,11 +9,12 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowChanges
 {
-    // None has a value until it is first read or set.
+    // Caches of three notes. Each is null, or default, until its note is first read or set.
     private long? _idOffset;
     private bool? _offsetsKeys;
     private ImmutableArray<Timeline> _timelines;
 
+    /// <summary>Whether keys that are generated from revisions get <see cref="IdOffset"/> too.</summary>
     public bool OffsetsKeys
     {
         get
@@ -33,6 +34,7 @@ internal sealed partial class RowChanges
         }
     }
 
+    /// <summary>Which leader made which revisions, oldest first. Setting the same list again writes nothing.</summary>
     public ImmutableArray<Timeline> Timelines
     {
         get

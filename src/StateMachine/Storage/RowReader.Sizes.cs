@@ -95,9 +95,9 @@ internal sealed partial class RowReader
     {
         // An upper bound for removing the whole table: as if every row were on a lease, and all its bytes were keys.
         var tableSize = SizeOf(table);
-        var ofEntries = isClearing ? 0 : RemovalMemory.OfEntries(TableIndex.EntriesPerRow(this, table));
+        var indexBytesPerRow = isClearing ? 0 : RemovalMemory.OfEntries(TableIndex.EntriesPerRow(this, table));
         var maxForTable =
-            (tableSize.Rows * (RemovalMemory.OfLeasedRow(keyLength: 0) + ofEntries))
+            (tableSize.Rows * (RemovalMemory.OfLeasedRow(keyLength: 0) + indexBytesPerRow))
             + RemovalMemory.OfLeasedRow(tableSize.Bytes);
 
         // Skip the scan if a transaction would stay within the limit even if each of its operations needed that much.
@@ -107,7 +107,7 @@ internal sealed partial class RowReader
             return 0;
         }
 
-        return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, ofEntries, max);
+        return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, indexBytesPerRow, max);
     }
 
     private static bool IsWholeTable(KeyRange range) => range is { Start.IsEmpty: true, End.IsEmpty: true };
@@ -129,13 +129,13 @@ internal sealed partial class RowReader
         return null;
     }
 
-    private long MemoryOfRows(string table, KeyRange range, long ofEntries, long max)
+    private long MemoryOfRows(string table, KeyRange range, long indexBytesPerRow, long max)
     {
         var sum = 0L;
         using var iterator = Open(table, range, view.Position.Revision, descending: false);
         while (sum <= max && iterator.Next())
         {
-            sum += ofEntries;
+            sum += indexBytesPerRow;
             sum +=
                 iterator.Record.Metadata.Lease > 0
                     ? RemovalMemory.OfLeasedRow(iterator.Key.Length)

@@ -50,6 +50,8 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
 
+        // The cache of written rows is shared by all views, and may be ahead of this one. It returns a row only if its
+        // newest version is old enough for the revision.
         if (view.Database.WrittenRows.Read(rowKey, revision) is { } cached)
         {
             return cached;
