@@ -19,17 +19,23 @@ internal class CallerOptions
 
     public ReadConsistency Consistency { get; set; }
 
-    /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
+    /// <summary>
+    /// The token from the header <c>Raft-Session</c>. It names the newest revision that the client has seen, so that
+    /// the client reads its own writes at any node. Without a token, its revision is 0.
+    /// </summary>
     public SessionToken Session
     {
         get => _session?.Value ?? default;
         set => _session = value == default ? null : new(value);
     }
 
-    /// <summary>What that token says of other sites; null for nothing.</summary>
+    /// <summary>What the client has seen at other sites (clusters that share tables); null for nothing.</summary>
     public OtherSites? OtherSites { get; set; }
 
-    /// <summary>Whether <see cref="SessionCheck"/> has yet to find out if the token belongs to this history.</summary>
+    /// <summary>
+    /// Whether the token names a revision that this node did not have when the request arrived.
+    /// <see cref="SessionCheck"/> must then find out whether the node only lags, or the cluster has lost that revision.
+    /// </summary>
     public bool IsSessionUndecided { get; set; }
 
     /// <summary>For a bounded read: how far the node may be behind the leader.</summary>
@@ -55,7 +61,7 @@ internal class CallerOptions
     /// <summary>Whether a write may be retried although its outcome is unknown.</summary>
     public bool IsRetryable => IdempotencyKey is not null;
 
-    /// <summary>The locks that a writer says it holds.</summary>
+    /// <summary>The locks that a writer says it holds, each with its fence: the number of its grant.</summary>
     public ImmutableArray<Fence> Fences { get; set; } = [];
 
     /// <summary>Whether a follower must respond with the leader's name instead of forwarding.</summary>
@@ -64,7 +70,9 @@ internal class CallerOptions
     /// <summary>The options for the replicas of a table without a leader; null if none are specified.</summary>
     public ReplicaOptions? Replicas { get; set; }
 
-    /// <summary>Which site should serve a row that has a home site; null if not specified.</summary>
+    /// <summary>
+    /// Which site should serve a row that has a home (the one site that may write it); null if not specified.
+    /// </summary>
     public SiteChoice? Site { get; set; }
 
     /// <summary>
@@ -100,7 +108,10 @@ internal class CallerOptions
     /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }
 
-    /// <summary>What a read waits for. An undecided session asks the leader: its revision may be lost.</summary>
+    /// <summary>
+    /// How fresh the local rows must be before a read runs. With <see cref="IsSessionUndecided"/>, a session read
+    /// catches up with the leader instead of waiting for the token's revision, which may never come.
+    /// </summary>
     public ReadFreshness ReadFreshness =>
         new(
             IsSessionUndecided && Consistency == ReadConsistency.Session ? ReadConsistency.Linearizable : Consistency,

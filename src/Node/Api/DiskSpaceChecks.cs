@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Api;
 /// Rejects writes that add data while disks are low on free space. This is an early check: <c>DiskAdmission</c> checks
 /// the cost of each write when the leader builds its log entry.
 /// </summary>
+/// <remarks>
+/// A disk is low when its free space is below the sum of two amounts: the reserve, which the operator wants to stay
+/// free, and the working space, which the store needs to rewrite its files. Deletes still pass then, so that a client
+/// can free space.
+/// </remarks>
 internal static class DiskSpaceChecks
 {
     private const string Advice =
@@ -55,7 +60,8 @@ internal static class DiskSpaceChecks
     }
 
     /// <summary>
-    /// Why this node lacks the disk space to apply so many bytes from another site at once; null when it has enough.
+    /// Checks a merge: the changes that another site (a cluster that shares tables with this one) has sent, which must
+    /// be applied at once. Returns why the disks have no space for them, or null.
     /// </summary>
     public static string? RejectMerge(NodeServices node, ReadOnlySpan<byte> transaction, long bytes)
     {
@@ -76,8 +82,8 @@ internal static class DiskSpaceChecks
     /// <summary>The maximum number of bytes from another site that the disks can accept at once.</summary>
     /// <remarks>
     /// <c>CostLimit</c> is the disk space that one transaction may use, and each merged byte uses <c>PerMergedByte</c>
-    /// bytes of it. The added 1 keeps the result a little below what the check of the log entry allows, so that no link
-    /// stages changes in vain.
+    /// bytes of it. The added 1 keeps the result a little below the leader's real limit, so that a site does not
+    /// download a transaction that is then rejected.
     /// </remarks>
     public static long MaxMerge(NodeServices node) => node.Consensus.CostLimit / (EntryCost.PerMergedByte + 1);
 

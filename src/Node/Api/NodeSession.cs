@@ -5,15 +5,20 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// One session for all clients of a protocol that has no session tokens. A follower may acknowledge a write before it
-/// has applied it, and such clients still expect to see that write in their next local read at the same node.
+/// Gives etcd's API, which has no session tokens, the waits that make its reads fresh enough. All its clients on this
+/// node share one session.
 /// </summary>
+/// <remarks>
+/// Example: a follower forwards a put, and acknowledges it as revision 12 while its own rows are still at 11. The
+/// client expects its next local read at that node to show the put. So the write calls <see cref="Acknowledge"/>, and
+/// the read first calls <see cref="CatchUpAsync"/>. A linearizable read calls <see cref="ConfirmAsync"/> instead.
+/// </remarks>
 internal sealed class NodeSession(NodeServices node)
 {
     /// <summary>After this time, a node that is cut off responds from its local rows.</summary>
     private static readonly TimeSpan _catchUpTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>The newest revision that this node acknowledged to a writer.</summary>
+    /// <summary>The newest revision that this node acknowledged to a writer; 0 once a read has waited for it.</summary>
     private long _acknowledged;
 
     /// <summary>Records a revision that is acknowledged to a client.</summary>
@@ -35,7 +40,7 @@ internal sealed class NodeSession(NodeServices node)
             return;
         }
 
-        // A read index brings the commit sooner than the next heartbeat does.
+        // Ask the leader for its commit index, which is quicker than waiting for its next heartbeat to bring it.
         using var deadline = Deadline.Start(_catchUpTimeout, node.Time);
         _ = await node.Gate.ConfirmAsync(deadline.Token);
         // Reset it unless a newer write was acknowledged meanwhile, so that a node that is cut off waits only once.
@@ -81,8 +86,8 @@ internal sealed class NodeSession(NodeServices node)
     }
 
     /// <summary>
-    /// Gets a lease's remaining time from the leader, and responds with <see cref="Result.LeaseTime"/>. The caller
-    /// checks the token.
+    /// Gets a lease's remaining time from the leader, and responds with <see cref="Result.LeaseTime"/>. The calling
+    /// code must have checked the client's access to the lease.
     /// </summary>
     /// <param name="id">The lease.</param>
     public ValueTask ReportLeaseTimeAsync(RequestContext request, long id) =>

@@ -40,8 +40,9 @@ internal static class Proposals
         // round may defer its proposal: after a wait, the caller has moved on and would not submit it.
         for (; ; deferred = false)
         {
-            // A write may touch shared rows, which needs the site's name. A new leader may learn only while it catches
-            // up that its cluster is a site.
+            // If this cluster shares tables with others, it is a site, and its writes carry its identity. After a
+            // restart or a restore, that must first be established. The check is in the loop, because a new leader may
+            // learn only while it catches up that its cluster is a site.
             if (request.Node.Sites is { HasIdentity: false } sites)
             {
                 deferred = false;
@@ -51,8 +52,8 @@ internal static class Proposals
                 }
             }
 
-            // 1. Prepare the transaction. A removal of many rows waits for its turn among the long reads, unless it is
-            // deferred: the items of a batch must keep their order. Large removals are proposed one at a time below.
+            // 1. Prepare the transaction. To examine a removal of many rows is a long scan, so it queues with the long
+            // reads. A deferred one can't wait there, because the items of a batch must keep their order.
             var examined =
                 change.RemovesMany && !deferred
                     ? await ExamineRemovalAsync(request, change, deadline)
@@ -152,12 +153,14 @@ internal static class Proposals
     )
     {
         var node = request.Node;
-        // With a key, one committed probe both brings the rows up to date and finds a stored outcome.
+        // With a key, commit a probe: a transaction under that key that changes nothing. Applying it brings the rows up
+        // to date, and returns the stored outcome if there is one.
         if (key is not null)
         {
             var probe = await node.Consensus.ProposeAsync(KeyProbe.Encode(key), Durability.Quorum, deadline.Token);
 
-            // A stored outcome is final, and so is a failure to commit the probe.
+            // The probe requires a definition that no table has, so with an unknown key it fails as "table changed".
+            // Any other result is final: a stored outcome, or a failure to commit the probe.
             var isKeyUnknown = probe.IsTableChanged();
             return isKeyUnknown ? null : new Decision(probe, Rejection: null);
         }
@@ -189,8 +192,8 @@ internal static class Proposals
     /// <summary>Prepares the transaction, and checks it against the memory limits.</summary>
     private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {
-        // A request may be rejected already, unless it is a retry with a stored outcome. As a rejected plan, it makes
-        // DecideAsync catch up, which looks for that outcome.
+        // Earlier code may have decided to reject the request unless it is a retry with a stored outcome. Returning
+        // that as a rejected plan makes DecideAsync catch up, which also looks for the stored outcome.
         var plan = request.RejectionUnlessReplayed is { } pendingRejection
             ? Plan.Reject(pendingRejection)
             : change.Prepare(request);
@@ -219,7 +222,10 @@ internal static class Proposals
             deferred
         );
 
-    /// <summary>Every node stores an outcome under its idempotency key, with the rows that it returns.</summary>
+    /// <summary>
+    /// Charges the rows that a transaction returns to the caller's write limit if it has an idempotency key, because
+    /// every node then stores them as part of the outcome.
+    /// </summary>
     private static void ChargeForStoredOutcome(RequestContext request, IdempotencyOptions? key, Proposal proposal)
     {
         if (key is not null && proposal is Proposal.Done { Outcome: Outcome.Transacted transacted })

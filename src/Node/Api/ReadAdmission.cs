@@ -5,7 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Holds a read until this node's replica is as fresh as the caller requires, and records the metrics for it.
+/// Holds a read until this node's replica is as fresh as the caller requires, and records the metrics for it. A read
+/// first calls <see cref="TryAdmitImmediately"/>. If that fails, it waits in <see cref="OpenAsync"/>, and then calls
+/// <see cref="Admit"/> if the gate has opened, or else <see cref="Rejection"/>.
 /// </summary>
 internal static class ReadAdmission
 {
@@ -75,13 +77,19 @@ internal static class ReadAdmission
     }
 
     /// <summary>Admits a read for which the gate has opened.</summary>
-    /// <returns>An error if the session is lost, or the read requests a future revision; otherwise null.</returns>
+    /// <returns>
+    /// An error if the client's session token names a revision that the cluster has lost, or if the read requests a
+    /// future revision; otherwise null.
+    /// </returns>
     public static Problem? Admit(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
         var consistency = request.Options.Consistency;
-        var hasPassedBarrier = request.Options.ReadFreshness.Consistency == ReadConsistency.Linearizable;
-        if (hasPassedBarrier && SessionCheck.Settle(request) is { } lost)
+
+        // A linearizable read has caught up with the leader, and so has a session read whose token was ahead of this
+        // node. Only then can the node tell whether the token's revision exists.
+        var hasCaughtUpWithLeader = request.Options.ReadFreshness.Consistency == ReadConsistency.Linearizable;
+        if (hasCaughtUpWithLeader && SessionCheck.Settle(request) is { } lost)
         {
             return lost;
         }

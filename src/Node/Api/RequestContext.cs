@@ -28,7 +28,8 @@ internal abstract class RequestContext : IRowMeter
     public Caller? Caller { get; set; }
 
     /// <summary>
-    /// The name whose share of a budget the request's reservations count against; null when no tokens are required.
+    /// The name under which the request reserves memory, because each caller may use only a share of a budget; null
+    /// when no tokens are required.
     /// </summary>
     public string? BudgetOwner => Caller?.Name ?? (Node.Authenticator is null ? null : MemoryBudget.Anonymous);
 
@@ -56,8 +57,8 @@ internal abstract class RequestContext : IRowMeter
     public bool IsWriteCharged { get; set; }
 
     /// <summary>
-    /// Whether a stream must check its token before it reads more events. Only the clock decides that, because a stream
-    /// may have waited anywhere.
+    /// Whether a stream, such as a feed, must check its token again before it reads more events. That depends only on
+    /// the time since the last check, so it does not matter where the stream has waited.
     /// </summary>
     public bool IsAccessCheckDue =>
         Caller is not null && Node.Time.GetElapsedTime(_accessCheckedAt) >= CallerAccount.RefreshInterval;
@@ -92,16 +93,24 @@ internal abstract class RequestContext : IRowMeter
     /// <summary>Whether the response's data was confirmed to be the newest, so that its staleness is zero.</summary>
     public bool IsFresh { get; set; }
 
-    /// <summary>What the response covers, if that is less than the request asked for; otherwise null.</summary>
+    /// <summary>
+    /// The value of the header <c>Raft-Covers</c>, which warns that the response may lack some writes; null for no
+    /// warning. See <see cref="Coverage"/>.
+    /// </summary>
     public string? Covers { get; set; }
 
     /// <summary>Whether this node must have applied the write before it relays the leader's response.</summary>
     public bool AwaitsLocalApply { get; set; }
 
-    /// <summary>The term in which the leader applied the transactions that this node forwarded; 0 for none.</summary>
+    /// <summary>
+    /// The term in which the leader applied the transactions that this node forwarded; 0 for none. The response's
+    /// session token needs it, because this node may not have applied them yet.
+    /// </summary>
     public long AppliedInTerm { get; set; }
 
-    /// <summary>What the leader had applied when it responded to those transactions; null if that is unknown.</summary>
+    /// <summary>
+    /// Also for that token: the leader's time, and its last revision that concerns other sites; null if unknown.
+    /// </summary>
     public LeaderMark? LeaderMark { get; set; }
 
     /// <summary>The node whose response was relayed; null for none.</summary>
@@ -183,6 +192,10 @@ internal abstract class RequestContext : IRowMeter
         return rows;
     }
 
+    /// <summary>
+    /// Charges the caller's rate limits for bytes of rows that were read, and for those that are stored again although
+    /// the request did not send them. Each protocol that has accounts overrides this.
+    /// </summary>
     public virtual void ChargeRows(long read, long rewritten) { }
 
     /// <summary>Records that a stream checks its token now. See <see cref="IsAccessCheckDue"/>.</summary>

@@ -11,9 +11,10 @@ namespace RaftCluster.Node.Api;
 internal readonly record struct ExaminedWrite(Plan Plan, Problem? CapacityProblem, bool IsLarge);
 
 /// <summary>
-/// The limits that a write passes on its way into the log, whatever its protocol: memory (<see cref="Examine"/>), disks
-/// and quotas (<see cref="Check"/>), and its turn (<see cref="ProposeAsync"/>). A new limit belongs into one of these.
-/// An instance holds the write's share of a quota until it is disposed.
+/// Takes a write through the node's limits on its way into the log, for any protocol. There are three steps:
+/// <see cref="Examine"/> checks memory, <see cref="Check"/> checks disk space and the caller's storage quota, and
+/// <see cref="ProposeAsync"/> proposes the write when its turn comes. <see cref="Check"/> returns an instance, which
+/// keeps the write's bytes reserved in the quota until it is disposed.
 /// </summary>
 internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservation? space) : IDisposable
 {
@@ -22,7 +23,10 @@ internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservat
 
     /// <summary>Checks a plan's transaction against the memory limits, which any node can do.</summary>
     /// <param name="mayRemove">Whether it may remove a range, or put rows on a lease, whose end removes them.</param>
-    /// <param name="mayBeLarge">Whether it may remove many rows, and can be proposed by itself if it does.</param>
+    /// <param name="mayBeLarge">
+    /// Whether to find out if it is a large removal, which gets a log entry of its own. False for a write that removes
+    /// few rows, and for an item of a batch that is proposed together with the others.
+    /// </param>
     public static ExaminedWrite Examine(RequestContext request, Plan plan, bool mayRemove, bool mayBeLarge)
     {
         var memory = request.Node.WriteMemoryLimits;

@@ -14,9 +14,10 @@ namespace RaftCluster.Node.Api;
 /// and an entry that does not fit would crash every node.
 /// </summary>
 /// <remarks>
-/// Four things have a budget each: the keys that one revision removes, very long keys, leases, and the guards of locks.
-/// The leader calls the <c>Reject</c> methods before it proposes a write. They inspect the encoded transaction with
-/// <see cref="KeyMemoryEstimate"/>. A removal that fits, but is large, goes to <see cref="ProposeLargeRemovalAsync"/>.
+/// Four things have a budget each: the keys that one revision removes, very long keys, leases, and the guards of locks
+/// (the key prefixes that only a lock's holder may write). The leader calls the <c>Reject</c> methods before it
+/// proposes a write. They inspect the encoded transaction with <see cref="KeyMemoryEstimate"/>. A removal that fits,
+/// but is large, goes to <see cref="ProposeLargeRemovalAsync"/>.
 /// </remarks>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class WriteMemoryLimits
@@ -45,8 +46,8 @@ internal sealed class WriteMemoryLimits
 
     /// <summary>
     /// Rejects a new lease while the existing ones fill their budget. Tokens that are limited to some rows may together
-    /// fill only three quarters of it, so that they can't lock out the others. They have no limit each, because a lease
-    /// does not name its token.
+    /// fill only three quarters of it, so that they can't lock out the others. There is no limit for each single token,
+    /// because a lease does not always record which token made it.
     /// </summary>
     /// <param name="lockName">
     /// The lock that the lease is for, if any. An existing lock can still be renewed and acquired.
@@ -192,13 +193,15 @@ internal sealed class WriteMemoryLimits
             return null;
         }
 
-        // A client that keeps its row alive by rewriting it must still be able to, so rows that have a lease already
-        // are exempt. Their old lease ends only if no other rows are on it, so the count can still grow. The exemption
-        // therefore ends at a quarter above the limit.
+        // The budget is full, but a client that keeps its row alive by rewriting it must still be able to. So a row
+        // that has a lease already may get a new one. Its old lease ends only if no other rows are on it, so the count
+        // can still grow. This exemption therefore ends at a quarter above the limit.
         using var rows = request.ReadRows();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
         return Growth.WritesWithTtl(transaction).All(Passes) ? null : leasesAreFull;
 
+        // An addition passes if its row exists. A put or a change of the TTL passes if it renews its row. A put whose
+        // key is generated always makes a new row.
         bool Passes(Operation write) =>
             write switch
             {

@@ -4,10 +4,14 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Throttles large or slow writes before they enter the queues of consensus, which are first in, first out. A small
-/// write therefore waits behind at most 2 MiB of them, or a single request, and each token gets an equal share. A
-/// write's cost is its bytes plus its estimated work.
+/// Throttles large or slow writes before they enter the queues of consensus, which are first in, first out. Without it,
+/// a small write could wait behind any number of large ones.
 /// </summary>
+/// <remarks>
+/// A write's cost is its bytes plus the estimated work of applying it. Cheap writes bypass the throttle. The others may
+/// be in progress with a total cost of 2 MiB, or one at a time if they cost more. Those that must wait do so in lanes,
+/// which get equal shares. Each token has its own lanes, so one client can't crowd out the others.
+/// </remarks>
 internal sealed class WriteThrottle
 {
     /// <summary>The cost up to which a write bypasses the throttle.</summary>
@@ -94,8 +98,9 @@ internal sealed class WriteThrottle
         {
             proposing = propose();
 
-            // A write that waits for a voter which is down was committed long ago, and must not block others. So it
-            // releases its capacity after a while. Its result or exception is awaited below.
+            // A write that needs more than a majority may wait until its timeout for a node that is down. It must not
+            // block others for that long, so it releases its capacity after a while. Its result or exception is awaited
+            // below.
             Task holdingPermit =
                 MayWaitForReplicas || waitsForAll
                     ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)

@@ -171,6 +171,7 @@ internal static class WriteWorkLimits
         return CheckAsync(request, transactions, deadline);
     }
 
+    /// <summary>Measures and charges a transaction for <see cref="ChargeAsync"/>, without a maximum.</summary>
     private static async ValueTask MeasureAsync(RequestContext request, Transaction transaction, Deadline deadline)
     {
         using var rows = ReadWithoutCharge(request.Node);
@@ -188,7 +189,10 @@ internal static class WriteWorkLimits
         Record(request, work, isRejected: false);
     }
 
-    /// <summary>The caller pays for what applying its write reads, and not again for the measurement.</summary>
+    /// <summary>
+    /// Takes a view whose reads are not charged to the caller. <see cref="Record"/> charges for the same rows, and the
+    /// caller must not pay twice.
+    /// </summary>
     private static IRowReader ReadWithoutCharge(NodeServices node) => node.Store.Read();
 
     /// <summary>Records a measurement for the write throttle, and charges it to the caller.</summary>
@@ -205,7 +209,10 @@ internal static class WriteWorkLimits
         request.ChargeRows(work.ExaminedBytes, isRejected ? work.RewrittenBytes : work.ChangedBytes);
     }
 
-    /// <summary>The entries of a short row cost more than its bytes, and each operation may change them.</summary>
+    /// <summary>
+    /// Estimates the work of updating secondary indexes, in bytes. Each operation that is not a get may change one
+    /// entry in each index of its table. For a short row, that costs more than writing the row.
+    /// </summary>
     private static long WorkOfIndexes(IStateMachine store, IReadOnlyList<TransactionInput> inputs)
     {
         var entries = 0L;

@@ -49,7 +49,8 @@ internal sealed class LeaseScopes
 
     /// <summary>
     /// What a new lease records about its creator: the scopes, or the name if the creator has roles, because roles can
-    /// change. It is empty for a token without limits, and while names can't be recorded.
+    /// change. It is empty for a token that may access all rows, and for a creator with roles while some member is too
+    /// old to understand a name.
     /// </summary>
     public static ImmutableArray<string> DescribeCreator(RequestContext request) =>
         request.Caller switch
@@ -80,7 +81,9 @@ internal sealed class LeaseScopes
             ? CoversScopes(caller, creator)
             : creator is [var only] && only == CreatorPrefix + caller.Name;
 
-        // The id of a lease is easy to guess, so a user's empty lease would be open to all users of the same provider.
+        // A lease that is recorded by scopes is closed to all but its creator. The lease of a user who signed in with a
+        // JWT is closed to the other users of that identity provider (issuer). They could otherwise guess its id, and
+        // would pass the check of its rows below while it has none.
         var isOfSameIssuer =
             caller.Issuer is { } issuer
             && creator is [var user]
@@ -168,7 +171,8 @@ internal sealed class LeaseScopes
         var key = (caller.Name, caller.Right, lease);
         lock (_gate)
         {
-            // Ending a lease removes rows, so a cached result never allows it.
+            // A row may have been attached since the cached check. Ending the lease would remove that row, so a cached
+            // "yes" is not enough for it.
             if (
                 _verdicts.TryGetValue(key, out var cached)
                 && time.GetElapsedTime(cached.At) < _verdictLifetime

@@ -14,8 +14,9 @@ internal sealed record ScopeQuota(Scope Scope, long? MaxBytes);
 /// leader checks that before it proposes, so the state machine needs to know nothing of these rules. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A scope is counted once, and each admitted write is then added by the most that it can store. The scope is counted
-/// again when that estimate would reject a write, or is too old to include the writes of callers without a limit.
+/// Measuring a scope for every write would be slow, so its size is an estimate: the last measurement, plus the most
+/// that each write admitted since can have added. The scope is measured again before a write is rejected. It is also
+/// measured again after a minute, because the estimate misses the writes of callers without a quota.
 /// </remarks>
 internal sealed class StoredBytes
 {
@@ -51,7 +52,8 @@ internal sealed class StoredBytes
         using var rows = request.ReadRows();
         foreach (var ofScope in growths.GroupBy(growth => QuotaOf(request, growth.Table, growth.Key)))
         {
-            // Skip rows without a quota, and writes that add nothing to what they replace.
+            // Skip rows without a quota, and writes that add nothing. Over gives the bytes that a write adds to those
+            // of the row that it replaces.
             if (ofScope.Key is not { } quota || ofScope.Sum(growth => growth.Over(rows)) is not (> 0 and var bytes))
             {
                 continue;
@@ -130,7 +132,7 @@ internal sealed class StoredBytes
         // writes of other leaders.
         private long _countedInTerm = -1;
 
-        // The bytes of writes that have ended since the count, and of those in progress.
+        // The bytes of writes that have ended since the count (settled), and of those in progress (pending).
         private long _settled;
         private long _pending;
 

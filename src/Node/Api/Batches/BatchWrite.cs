@@ -64,9 +64,9 @@ internal static class BatchWrite
     /// </summary>
     public static async Task<Decision[]> DecideAsync(RequestContext request, BatchItem[] items, Deadline deadline)
     {
-        // An item may need a newer entry format than the cluster uses so far, its state version (0: none does). Raise
-        // that now. Otherwise the item would wait for the raise, and later items would overtake it. If this fails, each
-        // such item gets its own error.
+        // The cluster's state version is the newest entry format that it may use. If an item needs a newer one, raise
+        // the version now (0 means that no item needs a particular one). Otherwise that item would wait for the raise,
+        // and later items would overtake it. If the raise fails, each such item gets its own error below.
         var neededVersion = items.Max(item => item.OldestVersion);
         if (neededVersion > 0)
         {
@@ -75,15 +75,15 @@ internal static class BatchWrite
 
         var decisions = new Task<Decision>[items.Length];
 
-        // In a table that clusters share and merge column by column, a row's sets and maps may have at most MaxItems
-        // elements. A patch is checked against the stored row, which lacks what the batch's unapplied items add. So
-        // count their bytes for each row, and let a patch wait for them once they exceed a quarter of that limit. Bytes
-        // will do, because an element takes at least one.
+        // Some shared tables limit the elements in a row's sets and maps to MaxItems. A patch is checked against the
+        // stored row, so the check misses what earlier, unapplied items of this batch add. PendingGrowth bounds that
+        // error to a quarter of the limit. It counts bytes, because an element takes at least one.
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
-            // Two kinds of items wait until all earlier ones are applied: such a patch, for which Add returns true, and
-            // a large removal, which needs a log entry of its own. The later items then wait for the removal.
+            // Two kinds of items wait until all earlier ones are applied:
+            // - a patch whose row has too many unapplied bytes (Add returns true);
+            // - a large removal, which needs a log entry of its own. The later items then wait for it too.
             var isLarge = IsLargeRemoval(request, items[at]);
             var mustWaitForEarlierItems = growth.Add(items[at]) || isLarge;
             if (mustWaitForEarlierItems)

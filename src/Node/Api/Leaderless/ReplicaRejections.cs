@@ -6,6 +6,11 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The errors with which requests for rows of tables without a leader are rejected.</summary>
+/// <remarks>
+/// A context is the token that a read returns with a row's versions. The client sends it back in <c>Raft-Resolve</c>,
+/// to say which versions its write replaces. These tables store no outcomes under idempotency keys, so a retry can't
+/// learn what its first attempt did. Where a second attempt could do harm, it is rejected with an unknown outcome.
+/// </remarks>
 internal static class ReplicaRejections
 {
     /// <summary>Converts an unsuccessful outcome to the error for the client.</summary>
@@ -55,6 +60,7 @@ internal static class ReplicaRejections
             {
                 Outcome = ProblemOutcome.Unknown,
             },
+            // An operator has declared this node's disk lost (--accept-loss), and the node has come back with it.
             RowOutcome.DiskAbandoned => new Problem(
                 ProblemCode.TooFewCopies,
                 "the table has continued without this node's disk, whose rows are now set aside; "

@@ -17,6 +17,10 @@ namespace RaftCluster.Node.Api;
 /// These tables store no outcomes under idempotency keys. Instead, a client reports whether an attempt may be a retry,
 /// in a <see cref="RetryInfo"/>, which is null for a client that does not. A key only tells the replicas which attempts
 /// belong to the same write, so that they can reject a delayed attempt after its retry.
+/// <para>
+/// A context is a token from an earlier read, sent in <c>Raft-Resolve</c>: the versions that a write replaces. A step
+/// is one change of a patch, such as an addition to a sum column, which adds up the changes of concurrent writers.
+/// </para>
 /// </remarks>
 internal static partial class ReplicaRowRequests
 {
@@ -176,6 +180,9 @@ internal static partial class ReplicaRowRequests
         return ReplicaRejections.RejectContext(request);
     }
 
+    /// <summary>
+    /// Builds the write for these steps, with the defaults that they start from if the row is missing.
+    /// </summary>
     public static RequestedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) =>
         new()
         {
@@ -265,8 +272,8 @@ internal static partial class ReplicaRowRequests
                     + "Leave the key out, and send the request once"
             );
 
-    // Identifies this attempt of the write by its idempotency key, so that it does nothing once its client has retried.
-    // Also has the record that it reads charged to the caller's limits.
+    // Attempt identifies this attempt by the write's idempotency key, so that it does nothing once the client has
+    // retried. Meter charges the caller's rate limits for the stored row that the write reads.
     private static RowOptions WithAttemptAndMeter(
         RequestContext request,
         Table table,

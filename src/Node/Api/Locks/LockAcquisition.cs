@@ -16,7 +16,9 @@ namespace RaftCluster.Node.Api;
 /// The owner is queued: <see cref="WaitAsync"/> waits for the grant, and <see cref="LeaveAsync"/> gives up.
 /// </item>
 /// </list>
-/// Both a grant and a position in the queue last only as long as the owner's lease.
+/// The owner is the name under which a client asks for the lock. Both a grant and a position in the queue last only as
+/// long as the owner's lease. Each grant has a higher number than the last, its fence. A lock may have guards: key
+/// prefixes that can be written only with the current fence.
 /// </remarks>
 internal sealed class LockAcquisition : Write, IDisposable
 {

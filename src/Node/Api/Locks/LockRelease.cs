@@ -5,7 +5,10 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Releases a lock, or removes an owner from its queue.</summary>
+/// <summary>
+/// Releases a lock, or removes an owner from its queue. The request may name the owner, or the fence (the number of the
+/// grant), and may also drop the lock's guards (the key prefixes that only its holder may write).
+/// </summary>
 internal sealed class LockRelease(Operation.ReleaseLock release)
     : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(release)))
 {
@@ -61,7 +64,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
 
     /// <summary>
     /// Leaves the queue by ending the waiter's lease, which is also correct if the waiter has since been granted the
-    /// lock. This is a separate entry, so that the release means the same to nodes of every version.
+    /// lock. The release operation itself does not do this, because nodes of older versions must apply it in the same
+    /// way. So this is a second log entry.
     /// </summary>
     private async Task<Result> LeaveAsync(RequestContext request, LockWaiter queued)
     {

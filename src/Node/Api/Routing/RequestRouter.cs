@@ -122,6 +122,7 @@ internal static class RequestRouter
     {
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
         var route = new HomeRoute(table, key, DefinitionRevision: found?.Revision ?? 0);
+        // 1. A request that another site has forwarded must come from a site that shares the table.
         if (request.Options.From is { Site: var sender } && found?.Definition.Sites.Contains(sender) != true)
         {
             return Rejected(route, $"the row's home does not share {table} with {sender} now; nothing was done");
@@ -137,18 +138,22 @@ internal static class RequestRouter
             return null;
         }
 
+        // 2. If this site is the home, the request runs here.
         var home = HomeDefinition.SiteOf(definition.Homes, key)!;
         var local = OwnSite.Read(rows);
+
         // A restore gives the cluster a new id, while the site's row still has the old one for a while.
         var isRestored = local is not null && local.Cluster != request.Node.Options.ClusterId;
         if (home == local?.Name)
         {
-            // A site that has just got the table or was restored must hear from all other sites before it writes its
-            // rows. IsHeld records that, but only some time after a restore.
+            // A site that has just got the table, or was restored, may lack writes of its own rows. So it must first
+            // catch up with all other sites. IsHeld records that in the definition, but is set only some time after a
+            // restore, and isRestored covers that gap.
             var mustCatchUp = definition.Sharing.IsHeld || isRestored;
             return mustCatchUp ? RejectedUntilCaughtUp(route, definition, home) : route;
         }
 
+        // 3. Another site is the home. It must still share the table, and be linked with this one.
         if (!definition.Sites.Contains(home))
         {
             return Rejected(

@@ -9,9 +9,10 @@ namespace RaftCluster.Node.Api;
 /// <param name="revision">The oldest revision that stays readable; 0 when an age is given.</param>
 /// <param name="age">How long a revision stays readable after the next one; null when a revision is named.</param>
 /// <param name="raises">
-/// Whether to raise the current revision to <paramref name="revision"/> if that is in the future.
+/// Whether the cluster jumps ahead to <paramref name="revision"/> if that is in the future. After a restore, this keeps
+/// it from reusing revisions that clients have already seen.
 /// </param>
-/// <param name="isForced">Whether to also drop history that subscriptions hold.</param>
+/// <param name="isForced">Whether to also drop the history that subscriptions have not delivered yet.</param>
 internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raises, bool isForced) : Write
 {
     // The members of the request's JSON body.
@@ -25,8 +26,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
 
     /// <summary>
     /// Lowers the floor (the oldest revision that stays readable), so that subscriptions keep the history which they
-    /// have not delivered yet. On a low disk the floor is not lowered. Nor is it lowered for other clusters that
-    /// replicate from this one.
+    /// have not delivered yet. While a disk is low on space, they keep none. Other clusters that replicate from this
+    /// one are not considered here.
     /// </summary>
     public static HeldHistory LimitByHolds(NodeServices node, IRowReader rows, long floor) =>
         HeldHistory.Of(

@@ -36,7 +36,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     private RowFilter? _filter;
     private IndexScan? _index;
 
-    // The revision that is read, as the page token names it.
+    // For page tokens: the revision that is read, with the id of the leader's term that made it (its timeline).
     private TimelinePosition _position;
 
     // The rows examined so far; the bytes read in this slice; and the bytes skipped since the store last returned a
@@ -118,9 +118,12 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var count = 0L;
         using (view)
         {
-            // Use the cheapest way that works. Without a filter, the store may have a count. Else, if every key or
-            // index entry in the range matches, count those in steps. Otherwise read each row and apply the filter.
-            if (Scanned is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
+            // Use the cheapest of three ways:
+            // 1. Without a filter, ask the store's own index of row counts, if it has one for this table.
+            // 2. If every key or index entry in the range matches, count those in steps, without reading values.
+            // 3. Read each row, and apply the filter.
+            var isPlainList = _filter is null && _index is null;
+            if (isPlainList && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
             {
                 count = all;
             }
@@ -338,10 +341,19 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         _bytesRead += _skippedBytes + row.Key.Length + row.Value.Length;
         _skippedBytes = 0;
 
+        if (row.Key.IsEmpty)
+        {
+            return false;
+        }
+
+        if (_isAccepted is { } verdictOfSkips)
+        {
+            return verdictOfSkips;
+        }
+
         // The filter can test the stored value directly. But password hashes that the caller may not read are removed
         // first, or a filter could reveal them.
-        return !row.Key.IsEmpty
-            && (_isAccepted ?? _filter?.Accepts((_form.HidesPasswords ? _form.ValueOf(row) : row.Value).Span) ?? true);
+        return _filter is null || _filter.Accepts((_form.HidesPasswords ? _form.ValueOf(row) : row.Value).Span);
     }
 
     /// <summary>The progress of the response.</summary>

@@ -33,9 +33,9 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
             : delete.Prepare(request);
 
     /// <summary>
-    /// Returns the transaction for a follower to forward. It is empty, so that the whole request is forwarded, if the
-    /// follower does not know that the table has a leader. So it is while a cluster that shares tables is still
-    /// establishing its identity as a writer, after a restore or a restart.
+    /// Returns the transaction for a follower to forward. An empty result makes it forward the whole request instead.
+    /// That happens if the follower does not know that the table has a leader. It also happens while a cluster that
+    /// shares tables is still establishing its writer id, after a restore or a restart.
     /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
         HasLeader(request) == true && request.Node.Sites?.HasIdentity != false

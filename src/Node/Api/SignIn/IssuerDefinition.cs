@@ -37,7 +37,7 @@ internal sealed record IssuerDefinition(
     public const int MaxOtherAudiences = 64;
     public const int MaxLimitedSubjects = 1000;
 
-    // The members that a later release has added. See Format.
+    // The members that nodes of older releases reject, so that a definition with one needs a newer Format.
     private static readonly string[] _optionMembers = ["otherAudiences", "audienceClaim", "tokenType", "subjectLimits"];
 
     /// <summary>The members that only responses have. They are ignored, so that a response can be sent back.</summary>
@@ -129,7 +129,11 @@ internal sealed record IssuerDefinition(
         }
     }
 
-    /// <summary>Writes a limit of <c>2000.0</c> as <c>2000</c>, because clients read limits as integers.</summary>
+    /// <summary>
+    /// Copies a member, but writes a limit such as <c>2000.0</c> as <c>2000</c>, because clients read limits as
+    /// integers. It descends into the rules and the objects of limits; <paramref name="isLimit"/> is true inside the
+    /// latter.
+    /// </summary>
     private static void Write(Utf8JsonWriter json, JsonProperty member, bool isLimit)
     {
         isLimit |= member.Name is "limits" or "subjectLimits" or "maxBytes";

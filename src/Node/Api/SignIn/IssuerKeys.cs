@@ -38,7 +38,10 @@ internal sealed class IssuerKeys(
 
     private static readonly TimeSpan _throttledTimeout = KeyFetcher.Timeout + TimeSpan.FromSeconds(2);
 
-    /// <summary>The claim <c>iat</c> has whole seconds, and comes from another clock.</summary>
+    /// <summary>
+    /// The margin when a JWT's time of issue (<c>iat</c>) is compared with that of a fetch. The claim has whole
+    /// seconds, and comes from the provider's clock.
+    /// </summary>
     private static readonly TimeSpan _issueTolerance = TimeSpan.FromSeconds(2);
 
     // For each issuer, when the last successful fetch that this node knows of began.
@@ -52,12 +55,17 @@ internal sealed class IssuerKeys(
 
     public KeyFetcher Fetcher => fetcher;
 
-    /// <summary>Lets one definition be checked and proposed at a time, so that two can't get the same iss.</summary>
+    /// <summary>
+    /// A lock for <see cref="IssuerWrite"/>: one issuer is defined at a time, so that two can't get the same
+    /// <c>iss</c>.
+    /// </summary>
     public FairQueue<string> Definitions { get; } = new(capacity: 1);
 
     /// <summary>Fetches an issuer's keys now, on the leader.</summary>
     /// <param name="timeout">How long the provider may take.</param>
-    /// <param name="acceptsEmpty">Whether an empty JWKS removes all keys, as when an administrator asks.</param>
+    /// <param name="acceptsEmpty">
+    /// Whether an empty list from the provider removes all keys. Only an administrator's refresh sets this.
+    /// </param>
     /// <param name="cancellation">Ends the attempt.</param>
     /// <returns>The issuer, or why it could not be refreshed; null if this node does not lead.</returns>
     public async ValueTask<Result?> RefreshAsync(
@@ -190,7 +198,8 @@ internal sealed class IssuerKeys(
                     is Result.IssuerFound;
             }
 
-            // The leader may share a fetch that was already running.
+            // The leader may respond with a fetch that was already running. So assume the earliest time at which that
+            // can have begun, or IsKeyGone could take a new key for a withdrawn one.
             var startedAt = consensus.Clock.GetUtcNow() - _throttledTimeout;
             var isFetched =
                 await callLeader(await consensus.WaitForLeaderAsync(limit.Token), name, limit.Token)

@@ -13,8 +13,9 @@ namespace RaftCluster.Node.Api;
 /// <param name="id">Its id; 0 if not specified.</param>
 /// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
 /// <param name="accepted">
-/// The newest page format that it accepts; the id of the list of this site's shared tables that it has cached, so that
-/// the list need not be sent again (null for none); and what else a page of the log may have.
+/// What it has sent in its header <c>Accept</c>. <c>Format</c> is the newest page format that it can read. <c>List</c>
+/// identifies the list of this site's shared tables that it has cached, so that only changes to that list are sent;
+/// null for none. <c>Options</c> says what else a page of changes may contain.
 /// </param>
 internal sealed class SiteChanges(
     RequestContext request,
@@ -30,9 +31,10 @@ internal sealed class SiteChanges(
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(15);
 
     /// <summary>
-    /// The long poll ends this soon after a shared change that is not sent, such as one that came from the requesting
-    /// site (<c>IsAwaited</c>). A client's session there may wait until that site has passed the revision. The delay
-    /// batches such responses, because each costs that site a log entry.
+    /// How soon the long poll ends after a shared change that is not sent, such as one that came from the requesting
+    /// site. That site must still learn that it has passed the revision, because a client's session there may wait for
+    /// it (<c>IsAwaited</c>). Each response costs that site a log entry, so the delay lets one cover several such
+    /// changes.
     /// </summary>
     private static readonly TimeSpan _awaitedDelay = TimeSpan.FromMilliseconds(100);
 
@@ -201,8 +203,10 @@ internal sealed class SiteChanges(
 
         page = builder.ReadLog(from);
 
-        // The head carries the list of KnownReturns only if that has changed in the requested revisions. A link that
-        // starts or resumes (it then sets Echo) may have missed anything, so it always gets the list.
+        // KnownReturns lists when sites went back to their usual writer id after a restart. All sites pass that list
+        // on, so that a site can detect that a merge would discard writes of its own. The head carries it only if it
+        // has changed in the requested revisions. A link that starts or resumes (it then sets Echo) may have missed any
+        // change, so it always gets the list.
         var unsentFrom = accepted.Options.Echo ? 0 : firstRequested;
         if (PageFeatures.Of(Format).Returns && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
         {
@@ -279,8 +283,9 @@ internal sealed class SiteChanges(
             );
         }
 
-        // The claim may show that the requester runs on a copy of the site's disks. Reading harms nobody, so a page is
-        // served while that check is still pending.
+        // The requester reports its newest log position (its claim). That may show that it is not the real site, but a
+        // cluster on a copy of that site's disks. Reading harms nobody, so a page is served while that check is still
+        // pending.
         return request.Node.Sites?.Claims.Judge(site, accepted.Options.Claim) == ClaimVerdict.Copy
             ? new Problem(ProblemCode.Conflict, SiteClaims.Explain(site))
             : null;

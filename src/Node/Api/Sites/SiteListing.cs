@@ -30,7 +30,8 @@ internal static class SiteListing
             request,
             async (request, cancellation) =>
             {
-                // After a restore or a restart, the site first changes its id or origin. List the state after that.
+                // After a restore or a restart, the site first establishes the id under which it writes. Wait for that,
+                // so that the list does not show the old one.
                 if (!request.Node.Sites!.HasIdentity)
                 {
                     await request.Node.Sites.WaitForIdentityAsync(cancellation);

@@ -61,8 +61,11 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             }
         }
 
-        // Naming a restored cluster confirms that it is that site, so its links resume. It also clears the warnings
-        // about a rollback (SetBackTime) and about changes that were missed (GapTime).
+        // An operator also repeats the name to confirm that a restored or rolled-back cluster is this site. That
+        // - resumes the suspended links, even if a merge may then discard local writes (HasStrandedWrites);
+        // - dismisses the warnings about a rollback (SetBackTime), and about missed changes of other sites (GapTime).
+        // With --skip-replaced-events, a new name records its time, and subscriptions skip the earlier writes of a lost
+        // site that had this name.
         var options = request.Node.Options;
         var namedTime = options.SkipsReplacedEvents ? SitePageBuilder.Now(request.Node.Consensus.Clock) : (long?)null;
         var identity = OwnSite.For(name, options.ClusterId, localSite, namedTime);
@@ -80,8 +83,9 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             return Reject($"at most {MaxSites} sites are linked, this one among them");
         }
 
-        // The link may advance its position in this row meanwhile. Overwriting that is harmless: applying a change
-        // twice has no effect. While a merge could delete local writes (HasStrandedWrites), the link stays suspended.
+        // The site's row also has the position up to which its changes were pulled. If that advances meanwhile, this
+        // put sets it back, which is harmless: applying a change twice has no effect. The link stays suspended while a
+        // merge could discard local writes (HasStrandedWrites), until an operator names this site again.
         var site = (existingSite ?? new SiteRow(urls, Position: 0, Copied: [])) with
         {
             Name = name,

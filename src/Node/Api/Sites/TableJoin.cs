@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Api;
 /// The write with which an operator permits a table to be merged with the other sites' table of the same name, although
 /// <see cref="TableAdmission"/> has blocked that. It blocks a table whose old rows could bring back deleted ones.
 /// </summary>
+/// <remarks>
+/// Example: site B stops sharing <c>orders</c> and keeps its rows, and then site A deletes a row. If B shares the table
+/// again, its copy of that row would return at A, so the merge is blocked. <c>raftctl table join</c> accepts that risk.
+/// This write only stores the permission (<c>MayJoin</c>). The link between the sites then merges the tables.
+/// </remarks>
 /// <param name="site">This cluster's name, as the caller specified it.</param>
 internal sealed class TableJoin(string site, string table) : Write
 {
@@ -40,7 +45,8 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject($"{table} does not wait to join another site's table");
         }
 
-        // Sums in rows from before the sharing would count twice, which no permission can override.
+        // If the table already had rows when its sharing started (the id Base records that), their sum columns would be
+        // added to sums that the other sites have counted already. No permission overrides that.
         if (found is not null && MergeDefinition.HasSums(found.Definition) && SiteIds.StartedWithRows(lineage.Base))
         {
             return Reject(ShareAdvice.OfOldRows(table, hasSums: true));
@@ -50,7 +56,7 @@ internal sealed class TableJoin(string site, string table) : Write
         // that the table still does not exist here.
         var unchanged = new TableRequirement(table, found?.Revision ?? 0);
         var join = (lineage with { MayJoin = true }).ToConditionalWrite(unchanged, lineageRevision);
-        // Only nodes that read this entry format know version 2 of the merge rules.
+        // Older nodes store no lineages. This entry format is accepted only once no such node is a member.
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
     }
 

@@ -24,6 +24,10 @@ namespace RaftCluster.Node.Api;
 /// </list>
 /// The hold is only in the leader's memory, so a failover leaves nothing behind.
 /// </remarks>
+/// <param name="checks">
+/// One for each column that depends on the rows. Its <c>Error</c> is what to report if a row does not fit. If that is
+/// null, every row fits, and the check only finds values that a dropped column of the same name has left behind.
+/// </param>
 internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyList<ColumnCheck> checks)
 {
     private static readonly TableSize _maxStep = new(Rows: 256, Bytes: 1 << 20);
@@ -84,14 +88,16 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return null;
         }
 
-        // The table is shared with other clusters (sites), where a patch would undo concurrent writes.
+        // A table that is shared with other clusters (sites) can't be patched, because that would undo their concurrent
+        // writes. TablePut gives it only checks without an Error, so here some row needs a patch.
         if (!table.Definition.Sites.IsEmpty)
         {
             return Reject(HasOldValues(_patched!));
         }
 
-        // If rows need a patch, read the whole table again. The pass after that catches up with concurrent writes, so
-        // that few rows remain for the last pass, during which writes wait.
+        // Steps 2 to 4 of the list above. If rows need a patch, the first of these passes reads the whole table again
+        // (revision 0). The second catches up with concurrent writes, so that few rows remain for the last, during
+        // which writes wait. Each call returns null if it succeeds.
         _checkedRevision = _patched is null ? _checkedRevision : 0;
         return await PassAsync(patches: true, deadline)
             ?? await PassAsync(patches: true, deadline)
@@ -253,6 +259,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         }
     }
 
+    /// <summary>Applies all checks to one row. Returns the error if it does not fit, and otherwise null.</summary>
     /// <param name="patch">What makes the row fit, unless it has changed by then; null if it needs nothing.</param>
     private Problem? Check(Row row, out Operation? patch)
     {
@@ -278,6 +285,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         return null;
     }
 
+    /// <summary>
+    /// Builds a patch that applies only if the row is unchanged. A row that a client has written meanwhile is checked
+    /// again in the next pass.
+    /// </summary>
     private Operation.Choose PatchOf(Row row, List<(Column Column, byte[] Value)> members)
     {
         var patch = JsonText.Write(json =>
@@ -298,6 +309,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         );
     }
 
+    /// <summary>Step 3: pauses new writes, and stores the old definition again to fail those on their way.</summary>
     private ValueTask<Decision?> HoldWritesAsync(Deadline deadline)
     {
         request.Node.Definitions.Hold(table.Name);
@@ -305,6 +317,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         return ProposeAsync([new Operation.Put(SystemTables.Tables, _name, same, SystemTables.ContentType)], deadline);
     }
 
+    /// <summary>Commits operations if the definition is unchanged. Returns the failure, or null.</summary>
     private async ValueTask<Decision?> ProposeAsync(List<Operation> operations, Deadline deadline)
     {
         var required = new TableRequirement(table.Name, _definitionRevision);

@@ -24,8 +24,9 @@ namespace RaftCluster.Node.Api;
 /// "n":3, or "n":5 with partitions    placed, which may first need a raise of the state version
 /// "n":5 without partitions           ambiguous: placed if that needs no raise and the cluster has no read replica
 /// </code>
-/// <see cref="DecideAsync"/> settles that first, because it may have to wait. <see cref="Prepare"/> then builds the
-/// transaction, and <see cref="Conclude"/> the response.
+/// The state version is the newest entry format that the cluster may use, and can be raised only if all members support
+/// the new one. <see cref="DecideAsync"/> settles the placement first, because it may have to wait.
+/// <see cref="Prepare"/> then builds the transaction, and <see cref="Conclude"/> the response.
 /// </remarks>
 /// <param name="specified">The definition as the caller sent it.</param>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
@@ -39,6 +40,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
     // Whether the request wants a placed table, and the cluster supports one.
     private bool _mayPlace;
+
+    // Set by Prepare: whether the table was shared with other sites, and the new definition ends that.
     private bool _endsSharing;
 
     // Whether a new table is placed although the caller may have meant all voters: n is their number, and the request
@@ -202,7 +205,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
     /// <param name="existing">The table; null if it is new.</param>
     /// <param name="requested">The caller's definition, with the sharing that it inherits.</param>
     /// <param name="merged">The same, plus the values that older rows show in added columns.</param>
-    /// <param name="checks">What depends on the table's rows.</param>
+    /// <param name="checks">The changes of columns that a <see cref="RowCheck"/> must verify on all rows.</param>
     /// <returns>Why the table can't be changed like this; null if it can.</returns>
     private ValidationError? MergeWithExisting(
         RequestContext request,
@@ -241,6 +244,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             return null;
         }
 
+        // A column that must start empty also forgets the default of a dropped column of the same name.
         var before = existing.Definition;
         var emptyColumn = EmptyColumn is { } name && before.IndexOf(name) < 0 ? name : null;
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
@@ -249,14 +253,16 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             return impossible;
         }
 
-        // Other sites and replicas take writes that this leader can't hold.
+        // A check of all rows must pause the table's writes. This leader can't pause those at other sites, or those of
+        // a table without a leader, so such a table rejects the change.
         if (checks.Count > 0 && !(before is { Leaderless: null, Sites.IsEmpty: true } && merged.Sites.IsEmpty))
         {
             return checks[0].Error;
         }
 
-        // Rows keep the values of dropped columns. There can be none under a table's first definition, unless the table
-        // was copied from another site.
+        // Rows keep the values of dropped columns, and a new column of the same name would show them. They must be
+        // erased if it starts empty, and otherwise converted to its format. A table under its first definition (Version
+        // 1) has no such values, unless it was copied from another site.
         var mayHaveOldValues = existing.Version > 1 || !before.Sites.IsEmpty || checks.Count > 0;
         if (emptyColumn is not null && mayHaveOldValues)
         {
