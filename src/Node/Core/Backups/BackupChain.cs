@@ -14,8 +14,9 @@ internal sealed record ChainFile(BackupInput Input, BackupHeader Header);
 /// once, and no copy of it is kept.
 /// </summary>
 /// <remarks>
-/// Tables without a leader have no revisions. So a full backup and each increment have all their rows, which go into a
-/// separate file in that folder. A segment has only revisions.
+/// An increment has the revisions since an earlier backup. Tables without a leader have no revisions, so a full backup
+/// and each increment have all their rows, which go into a separate file in that folder. A segment is a small, frequent
+/// increment without those rows.
 /// </remarks>
 /// <param name="inputs">The files. Each continues the one before it.</param>
 /// <param name="target">Where to stop.</param>
@@ -310,6 +311,17 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     }
 
     /// <summary>Replays an increment or a segment onto the store.</summary>
+    /// <remarks>
+    /// An increment also brings a new file with all rows of the tables without a leader. There are three cases:
+    /// <list type="number">
+    /// <item>The restore includes the whole increment. The new file replaces the previous backup's.</item>
+    /// <item>
+    /// The restore stops inside it, as at revision 120 of 100 to 150. Both files stay, because the new one lacks a
+    /// table that was dropped at 130.
+    /// </item>
+    /// <item>The new rows were read after the target's time. Only the previous backup's file stays.</item>
+    /// </list>
+    /// </remarks>
     private void Apply(string name, BackupReader reader, string folder, HistoryReplay store)
     {
         var leaderlessRows = Path.Combine(folder, ReplicasFile.Name);
@@ -317,12 +329,10 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         var mayEndAfterTarget = !reader.Header.IsSegment && (target.Time is not null || target.Excludes(reader.Header));
         if (mayEndAfterTarget && File.Exists(leaderlessRows))
         {
-            // Keep the rows from the previous backup too. Say the restore stops at revision 120, and a table without a
-            // leader was dropped at 130. This increment, which ends at 150, then no longer has that table's rows.
+            // Which case applies is known only after the replay, so set the previous backup's file aside.
             File.Move(leaderlessRows, earlierRows, overwrite: true);
         }
 
-        // An increment has all rows of tables without a leader, so it overwrites the earlier file.
         reader.OpenLeaderlessTarget = file => CreateFile(folder, file, FileMode.Create);
         try
         {
@@ -339,15 +349,16 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             throw new BackupException($"{name} holds what this version can't read: {malformed.Message}");
         }
 
-        // Now decide which of the two files of rows to keep: only the earlier one if the new rows were read after the
-        // target's time, and only the new one if the restore includes the whole increment. Otherwise both stay.
-        if (!reader.Header.IsSegment && (reader.LeaderlessReadAt ?? reader.Header.CreatedAt) > target.Time)
+        var areRowsTooNew =
+            !reader.Header.IsSegment && (reader.LeaderlessReadAt ?? reader.Header.CreatedAt) > target.Time;
+        if (areRowsTooNew)
         {
             reader.Dispose();
             KeepEarlierRows(leaderlessRows, earlierRows);
         }
         else if (mayEndAfterTarget && !target.Excludes(reader.Header))
         {
+            // The increment has turned out to end within the target.
             File.Delete(earlierRows);
         }
     }

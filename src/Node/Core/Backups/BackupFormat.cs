@@ -33,8 +33,14 @@ internal static class BackupFormat
 
     public const int HashBytes = 32;
 
+    /// <summary>The offset of the format, after the magic word.</summary>
+    public const int FormatOffset = 8;
+
+    /// <summary>The offset of the header's length.</summary>
+    public const int HeaderLengthOffset = FormatOffset + sizeof(int);
+
     /// <summary>The length of what precedes the header: the magic word, the format and the header's length.</summary>
-    public const int FixedBytes = 8 + 4 + 4;
+    public const int FixedBytes = HeaderLengthOffset + sizeof(int);
 
     /// <summary>The maximum length of the header, in bytes.</summary>
     public const int MaximumHeader = 64 << 20;

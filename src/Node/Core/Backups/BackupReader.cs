@@ -93,7 +93,7 @@ internal sealed class BackupReader : IDisposable
 
             if (kind != BackupFormat.File || _filesRead == Header.Files.Length)
             {
-                throw DamageError(Offset - 1, "an unexpected section starts here");
+                throw UnexpectedPartError();
             }
 
             ReadFile(open);
@@ -138,7 +138,7 @@ internal sealed class BackupReader : IDisposable
 
         if (kind != BackupFormat.Piece)
         {
-            throw DamageError(Offset - 1, "an unexpected section starts here");
+            throw UnexpectedPartError();
         }
 
         return ReadPiece(minLength: 1);
@@ -149,7 +149,7 @@ internal sealed class BackupReader : IDisposable
     {
         if (Header.Format != BackupFormat.WithLeaderlessPieces)
         {
-            throw DamageError(Offset - 1, "an unexpected section starts here");
+            throw UnexpectedPartError();
         }
 
         _leaderlessTarget ??= open(new BackupFile(ReplicasFile.Name, 0));
@@ -193,11 +193,14 @@ internal sealed class BackupReader : IDisposable
         _totalHash.Dispose();
     }
 
+    /// <summary>The error for a part whose kind, the last byte that was read, is not allowed here.</summary>
+    private BackupException UnexpectedPartError() => DamageError(Offset - 1, "an unexpected section starts here");
+
     private void ReadHeader()
     {
         var start = new byte[BackupFormat.FixedBytes];
         var got = _source.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
-        if (got < start.Length || !start.AsSpan(0, 8).SequenceEqual(BackupFormat.Magic))
+        if (got < start.Length || !start.AsSpan(0, BackupFormat.Magic.Length).SequenceEqual(BackupFormat.Magic))
         {
             throw new BackupException($"{_name} is not a backup: its header is wrong");
         }
@@ -205,9 +208,8 @@ internal sealed class BackupReader : IDisposable
         _totalHash.AppendData(start);
         Offset = start.Length;
 
-        // After the magic word (8 bytes) come the format (4) and the header's length (4).
-        var format = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(8));
-        var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(12));
+        var format = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(BackupFormat.FormatOffset));
+        var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(BackupFormat.HeaderLengthOffset));
         if (format is < BackupFormat.Plain or > BackupFormat.OfSegments)
         {
             throw new BackupException(
@@ -217,7 +219,7 @@ internal sealed class BackupReader : IDisposable
 
         if (length is < 2 or > BackupFormat.MaximumHeader)
         {
-            throw DamageError(12, "the header has an impossible length");
+            throw DamageError(BackupFormat.HeaderLengthOffset, "the header has an impossible length");
         }
 
         var json = new byte[length];
@@ -267,6 +269,8 @@ internal sealed class BackupReader : IDisposable
     {
         var at = Offset;
         var file = Header.Files[_filesRead];
+
+        // The name's length (1 byte), the name and the file's length (8) precede the content.
         Span<byte> head = stackalloc byte[1 + file.Name.Length + sizeof(long)];
         Read(head, file.Name);
         if (

@@ -38,10 +38,9 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         var json = header.ToJson();
         var bytes = new byte[BackupFormat.FixedBytes + json.Length];
 
-        // The magic word (8 bytes), the format (4) and the header's length (4) precede the header.
         BackupFormat.Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), header.Format);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), json.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(BackupFormat.FormatOffset), header.Format);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(BackupFormat.HeaderLengthOffset), json.Length);
         json.CopyTo(bytes, BackupFormat.FixedBytes);
         await WriteAsync(bytes, token);
         await WriteAsync(_totalHash.GetCurrentHash(), token);

@@ -19,15 +19,17 @@ internal enum FeedStep
 }
 
 /// <summary>
-/// One reader's position in the change feed. It yields every change that passes a filter, in order and once, in slices
-/// of bounded size. It has two modes. While it is behind, it scans the change log. At the end of the log it joins the
-/// <see cref="ChangeHub"/> and is live: the hub marks the revisions that concern this reader, and it reads only those.
-/// When it falls behind, it returns to scanning.
+/// One reader's position in the change feed. It yields every change that passes a filter, in order and once. Each call
+/// of <see cref="ReadAsync"/> yields a slice: as many changes as the receiver takes at once.
 /// </summary>
 /// <remarks>
+/// While the cursor is behind, it scans the change log. Once it has caught up, it is live. The <see cref="ChangeHub"/>,
+/// which reads each new revision once for all readers, then leaves a mark in <c>_subscriber</c> for each revision that
+/// passes the filter. The cursor reads only those, and returns to scanning if it falls behind.
+/// <para>
 /// For example, a reader starts at revision 5, and the log ends at 9. It scans 5 to 9, and joins the hub. By then the
-/// hub has passed 11, so the reader scans 10 and 11 too. From 12 on it is live. <c>_subscriber</c> is its registration,
-/// in which the hub leaves the marks. Only a few marks are listed one by one. Beyond that, just the first is known.
+/// hub has passed 11, so the reader scans 10 and 11 too. From 12 on it is live.
+/// </para>
 /// </remarks>
 internal sealed class ChangeCursor : IDisposable
 {
@@ -40,7 +42,8 @@ internal sealed class ChangeCursor : IDisposable
     private readonly ChangeHub _hub;
     private readonly Subscriber _subscriber;
 
-    // The marked revisions that this slice reads. Empty if they are not known one by one, as when they were too many.
+    // The marked revisions that this slice reads. If they were too many to list, this is empty, and the slice looks at
+    // every revision from the first marked one on.
     private readonly List<long> _marked = new(Subscriber.MaxExactMarks);
 
     // Where the next slice continues inside a transaction; default between transactions.
@@ -50,9 +53,8 @@ internal sealed class ChangeCursor : IDisposable
     // Whether it is subscribed to the hub. It becomes live only when it has scanned up to the hub's first revision.
     private bool _hasJoined;
 
-    // Whether it has ever joined the hub. Only such a reader may use the views that the hub's Dropped retains for a few
-    // seconds after a compaction.
-    private bool _hasBeenLive;
+    // A reader that has once caught up may read the history that the hub's Dropped briefly retains after a compaction.
+    private bool _hasEverJoined;
 
     // Whether the last slice took marks from the hub, and ended before it had yielded all of them.
     private bool _hasUnreadMarks;
@@ -102,7 +104,10 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>The oldest revision that is kept, after <see cref="FeedStep.Compacted"/>.</summary>
     public long OldestRevision { get; private set; }
 
-    /// <summary>Whether it has yielded all up to a revision that the hub has reached. Safe from any thread.</summary>
+    /// <summary>
+    /// Whether it needs no revision up to <paramref name="reached"/> any more, so that the history retained for it can
+    /// be released. The hub must have reached that revision. Safe from any thread.
+    /// </summary>
     public bool HasPassed(long reached)
     {
         // Read the marks before _isAtEnd, because a slice clears that flag before it takes the marks.
@@ -170,6 +175,7 @@ internal sealed class ChangeCursor : IDisposable
     // Scans the change log up to its end, joins the hub, and then scans up to the first revision that the hub covers.
     private FeedStep ReadBehind(IChangeReceiver receiver)
     {
+        // The subscriber's Start is the first revision for which the hub leaves marks.
         var last = _hasJoined ? _subscriber.Start - 1 : _hub.Store.Applied.Revision;
         using (var view = OpenView())
         {
@@ -190,7 +196,7 @@ internal sealed class ChangeCursor : IDisposable
             // on, Dropped briefly retains compacted history that this cursor has not read.
             _hub.Dropped.Add(this);
             _hub.Subscribe(_subscriber, Next);
-            _hasJoined = _hasBeenLive = true;
+            _hasJoined = _hasEverJoined = true;
         }
 
         IsLive = Next >= _subscriber.Start;
@@ -217,7 +223,7 @@ internal sealed class ChangeCursor : IDisposable
         // The first revision to read; 0 if nothing is marked.
         var first = _subscriber.TakeMarks(reached, _marked);
 
-        // The last slice stopped at Next. With an empty list of marks, every revision from there on is read.
+        // The last slice stopped at Next, and the marks that it took are gone. So look at every revision from there on.
         if (_hasUnreadMarks)
         {
             first = Next;
@@ -242,7 +248,7 @@ internal sealed class ChangeCursor : IDisposable
         return FeedStep.AtEnd;
     }
 
-    /// <summary>Yields the marked revisions as the hub rendered them.</summary>
+    /// <summary>Yields the marked revisions from the hub's cache, which has each as a serialized event.</summary>
     private FeedStep YieldEvents(IEventReceiver receiver, long reached)
     {
         var first = Next;
@@ -299,8 +305,8 @@ internal sealed class ChangeCursor : IDisposable
 
         var last = _marked.Count > 0 ? _marked[^1] : reached;
         var isComplete = true;
-        // One scan serves when the marks are not listed, or are consecutive.
-        if (_marked.Count == 0 || _marked.Count == last - Next + 1)
+        var areMarksConsecutive = _marked.Count == last - Next + 1;
+        if (_marked.Count == 0 || areMarksConsecutive)
         {
             isComplete = Scan(view, receiver, last);
         }
@@ -326,8 +332,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Opens a view that has <see cref="Next"/>; null when that revision was compacted.</summary>
     private IRowReader? OpenView()
     {
-        // A reader that has been live may use a view that was retained from before a compaction.
-        var view = _hasBeenLive ? _hub.Dropped.Read(Next) : _hub.Store.Read();
+        var view = _hasEverJoined ? _hub.Dropped.Read(Next) : _hub.Store.Read();
         if (Next >= view.OldestRevision)
         {
             return view;
@@ -352,6 +357,8 @@ internal sealed class ChangeCursor : IDisposable
 
         using var iterator = view.Changes(IsInsideTransaction ? _resumeAt : new ChangePosition(Next));
         iterator.Narrow(_subscriber.Filter.Table, Keys);
+
+        // A full receiver ends the slice here only between transactions. Inside one, YieldTransaction decides.
         while (Next <= end && _scanBudget > 0 && (IsInsideTransaction || !receiver.IsFull))
         {
             Invariant.Holds(iterator.NextTransaction(), "the change log has every revision from the oldest on");

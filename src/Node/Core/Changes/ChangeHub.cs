@@ -8,9 +8,9 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// Reads the applied changes once for all readers that have reached the end of the change log. For each transaction it
-/// finds the interested readers, and marks the revision in each one's <see cref="Subscriber"/>. It renders the event if
-/// any of them needs it, caches it for a while, and wakes only those readers. It runs as its own task, so the apply
-/// loop knows nothing of it.
+/// finds the interested readers, and marks them: it notes the revision in each one's <see cref="Subscriber"/>. It
+/// renders (serializes) the transaction as an event if any of them needs that, caches the event for a while, and wakes
+/// only those readers. It runs as its own task, so the apply loop knows nothing of it.
 /// </summary>
 /// <remarks>
 /// Each round waits for a new revision, reads batches of transactions, and then wakes their readers. After each batch
@@ -42,15 +42,17 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
     private bool _isIdle;
 
-    // The last revision whose readers were marked, and the last one that was published to them, which is never higher.
-    // The hub's task reads both without the lock, because only it writes them unless it is idle.
+    // The last revision whose readers were marked. The hub's task reads it without the lock, because only that task
+    // writes it unless the hub is idle.
     private long _lastMarked;
+
+    // The value of _lastMarked after the last complete batch. Readers see only this one.
     private long _reached;
 
-    // These counters replace sets of readers. A reader whose Batch equals _batch is in _toWake already, and one whose
-    // Pass equals _pass was already seen by the running Deduplicate.
-    private long _batch = 1;
-    private long _pass;
+    // Each run of WakeMarkedReaders and of Deduplicate has a number. A reader remembers the last run that has included
+    // it, which keeps it out of _toWake or _found a second time, without a set.
+    private long _wakeRound = 1;
+    private long _deduplication;
 
     /// <summary>Starts the hub. It does nothing while there is no reader.</summary>
     /// <param name="consensus">Signals when more is applied.</param>
@@ -114,8 +116,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     public bool IsStopping => _stop.IsCancellationRequested;
 
     /// <summary>
-    /// After this many batches, readers are woken even if there is more, before new events evict those that they must
-    /// read.
+    /// The maximum number of batches before readers are woken. Their events fill about half of the cache, so that they
+    /// are not evicted before the readers have run.
     /// </summary>
     private long MaxBatches => Limits.RecentBytes / 2 / MaxBytesInBatch;
 
@@ -201,7 +203,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 await _consensus.WaitForRevisionAsync(_lastMarked + 1, _stop.Token);
                 var started = Time.GetTimestamp();
                 var hasMore = ReadBatch();
-                for (var passes = 1; hasMore && passes < MaxBatches; passes++)
+                for (var batches = 1; hasMore && batches < MaxBatches; batches++)
                 {
                     // A reader that this batch concerns may be concerned by the next one too, so wake it once for both.
                     hasMore = ReadBatch();
@@ -278,7 +280,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
 
         _toWake.Clear();
-        _batch++;
+        _wakeRound++;
     }
 
     /// <summary>
@@ -372,9 +374,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             foreach (var reader in _found)
             {
                 reader.Mark(iterator.Revision);
-                if (reader.Batch != _batch)
+                if (reader.LastWakeRound != _wakeRound)
                 {
-                    reader.Batch = _batch;
+                    reader.LastWakeRound = _wakeRound;
                     _toWake.Add(reader);
                 }
             }
@@ -388,12 +390,12 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private void Deduplicate()
     {
         var count = 0;
-        var pass = ++_pass;
+        var run = ++_deduplication;
         for (var at = 0; at < _found.Count; at++)
         {
-            if (_found[at].Pass != pass && _found[at].Start <= _lastMarked + 1)
+            if (_found[at].LastDeduplication != run && _found[at].Start <= _lastMarked + 1)
             {
-                _found[at].Pass = pass;
+                _found[at].LastDeduplication = run;
                 _found[count++] = _found[at];
             }
         }

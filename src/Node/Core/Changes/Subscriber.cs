@@ -49,15 +49,13 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     /// </summary>
     public long Start { get; private set; }
 
-    /// <summary>
-    /// The hub's last batch that concerned it. The hub uses this to wake it only once for each batch.
-    /// </summary>
-    public long Batch { get; set; }
+    /// <summary>The number of the hub's last round that wakes it, so that each round wakes it only once.</summary>
+    public long LastWakeRound { get; set; }
 
     /// <summary>
-    /// The hub's last pass over its readers that found it. The hub uses this to mark a revision only once.
+    /// The number of the hub's last search for duplicates that found it, so that it is marked only once.
     /// </summary>
-    public long Pass { get; set; }
+    public long LastDeduplication { get; set; }
 
     /// <summary>The first revision that is marked; 0 for none.</summary>
     public long First => Volatile.Read(ref _first);

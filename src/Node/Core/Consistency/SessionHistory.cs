@@ -18,13 +18,14 @@ namespace RaftCluster.Node.Core.Consistency;
 /// 1. It is restored or recovered. That changes the cluster id and the epoch.
 /// </para>
 /// <para>
-/// 2. It is wiped, and created again with the same members. It then has the same cluster id and the epoch 1, but it
-/// draws a new random number, its origin. So tokens carry 30 bits of the origin, the mark, in place of the epoch 1.
+/// 2. It is wiped, and created again with the same members. The cluster id is then the same, and the epoch is 1 again.
+/// But each new cluster draws a random number, its origin. So in epoch 1, the token's field for the epoch holds 30 bits
+/// of the origin instead. That value is called the mark.
 /// </para>
 /// <para>
-/// 3. It is started on an earlier copy of its disks. A timeline is the revisions that one leader made in one term,
-/// under a random id. A position is a revision with the id of its timeline. If the cluster has that revision in another
-/// timeline, or has not reached it, the position is lost.
+/// 3. It is started on an earlier copy of its disks. So each leader draws a random id for the revisions of its term,
+/// its timeline, and a token has a position: a revision with its timeline. For example, a client has seen revision 150
+/// in timeline X. The cluster restarts at 100, and makes another 150 in timeline Y. The client's position is lost.
 /// </para>
 /// </remarks>
 internal sealed partial class SessionHistory(
@@ -58,9 +59,9 @@ internal sealed partial class SessionHistory(
     public long LostPositionAt => Volatile.Read(ref _lostPositionAt);
 
     /// <summary>
-    /// Whether this node knows the current leader's timeline, and so can make the token for a write that it has not
-    /// applied yet. It learns the timeline by applying that leader's first write. True if the cluster has no timelines
-    /// (the id 0).
+    /// Whether this node can make the token for a write that it has not applied yet. For that it must know the current
+    /// leader's timeline, which it learns by applying that leader's first write. A cluster that has no timelines yet
+    /// (the id 0) needs none.
     /// </summary>
     public bool KnowsTimelineOfLeader => store.Timelines.Last is var last && (last.Id == 0 || IsOfCurrentLeader(last));
 
@@ -92,10 +93,10 @@ internal sealed partial class SessionHistory(
     /// <returns>The error, as text to follow the field's name; null when it may belong to this history.</returns>
     public string? Check(TimelinePosition position, bool isCaughtUp)
     {
-        // Forgotten: the position is older than all timelines that the store lists. Ahead: it is beyond this node's
-        // revision, which proves a loss only if the node has caught up.
+        // Ahead means beyond this node's revision. That proves a loss only if the node has caught up.
         switch (store.Timelines.Judge(position))
         {
+            // The store lists only the newest timelines, and the position is older than all of them.
             case PositionVerdict.Forgotten:
                 return $"is older than the last {Timelines.MaxCount} changes of the leader";
             case PositionVerdict.Lost:
@@ -121,11 +122,11 @@ internal sealed partial class SessionHistory(
     public bool IsUndecided(TimelinePosition position)
     {
         var timelines = store.Timelines;
-        var isOfLeader =
+        var isMerelyLagging =
             position.Timeline == timelines.Last.Id
             && IsOfCurrentLeader(timelines.Last)
             && consensus.Leadership.Role != Role.Leader;
-        return !isOfLeader && timelines.Judge(position) != PositionVerdict.Belongs;
+        return !isMerelyLagging && timelines.Judge(position) != PositionVerdict.Belongs;
     }
 
     /// <summary>Logs that a client has seen what this cluster never had.</summary>
@@ -149,7 +150,7 @@ internal sealed partial class SessionHistory(
             return null;
         }
 
-        // A mark stands for epoch 1. If the token differs even without it, another cluster or epoch gave it out.
+        // Case 1 of the remarks: compare the cluster id and the real epoch, which is 1 if the token has a mark.
         var isMarked = token.Epoch >= MarkBit;
         var unmarked = isMarked ? token.History with { Epoch = 1 } : token.History;
         if (unmarked != cluster)
@@ -157,8 +158,8 @@ internal sealed partial class SessionHistory(
             return $"is of {unmarked}, and this is {cluster}: a restored backup and a recovery begin another history";
         }
 
-        // Only the marks differ. A node without data can't decide. Such a node also gives out tokens without a mark at
-        // revision 0, which stay valid.
+        // Case 2: only the marks differ. But a node without data can't decide that. Such a node also gives out tokens
+        // without a mark at revision 0, which must stay valid.
         if (origin is null || (!isMarked && token.Revision == 0))
         {
             return null;

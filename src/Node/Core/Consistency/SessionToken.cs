@@ -14,7 +14,8 @@ namespace RaftCluster.Node.Core.Consistency;
 /// </code>
 /// all big-endian. The check is the upper part of XxHash3 over all earlier bytes. It detects damage, not forgery.
 /// The parts are optional, so a token has one of three lengths: without parts, with the timeline, or with both parts.
-/// Our clients compare the first 12 or 17 characters to tell two histories apart, so a new field must be a new part.
+/// A client detects a restored cluster by comparing the first 12 or 17 characters of two tokens. So the leading fields
+/// must not move, and a new field must be a new part. A site is one of several clusters that share tables.
 /// </summary>
 /// <param name="ClusterId">The cluster whose history is meant.</param>
 /// <param name="Epoch">
@@ -27,6 +28,7 @@ namespace RaftCluster.Node.Core.Consistency;
 /// </param>
 public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision, ulong Timeline = 0)
 {
+    // Both formats have the same layout. ToRestartString explains the second.
     private const byte Format = 1;
     private const byte FormatOfRestarts = 2;
 
@@ -39,10 +41,18 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     private const int EpochOffset = ClusterIdOffset + sizeof(ulong);
     private const int RevisionOffset = EpochOffset + sizeof(int);
     private const int PartsOffset = RevisionOffset + sizeof(long);
-    private const int TimelinePartLength = 1 + 8;
-    private const int ChecksumLength = 6;
+    private const int TimelinePartLength = sizeof(byte) + sizeof(ulong);
     private const int SitePartOffset = PartsOffset + TimelinePartLength;
-    private const int MaxLength = SitePartOffset + 1 + (4 * 8) + ChecksumLength;
+    private const int SitePartLength = sizeof(byte) + SiteTimeOffset + sizeof(long);
+    private const int ChecksumLength = 6;
+    private const int MaxLength = SitePartOffset + SitePartLength + ChecksumLength;
+
+    // Offsets among the fields of the site's part, which start with the lineage.
+    private const int SiteIdOffset = sizeof(ulong);
+    private const int SiteRevisionOffset = SiteIdOffset + sizeof(ulong);
+    private const int SiteTimeOffset = SiteRevisionOffset + sizeof(long);
+
+    // Base64 has 4 characters for 3 bytes. All three lengths are multiples of 3, so there is no padding.
     private const int TextLengthWithTimeline = (SitePartOffset + ChecksumLength) / 3 * 4;
 
     /// <summary>The length of a token without parts, in characters.</summary>
@@ -54,8 +64,8 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     public const int SiteTextLength = MaxLength / 3 * 4;
 
     /// <summary>
-    /// The session's position at this site, if the cluster shares tables with others. When the session moves to another
-    /// site, that one waits until it has replicated up to here. Otherwise it is the default, whose <c>Lineage</c> is 0.
+    /// The session's position at this site. When the session moves to another site, that one waits until it has
+    /// replicated up to here. Its <c>Lineage</c> identifies the site, and is 0 if the cluster shares no tables.
     /// </summary>
     public SitePosition Site { get; init; }
 
@@ -88,7 +98,7 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         }
 
         var content = bytes[..(length - ChecksumLength)];
-        Span<byte> check = stackalloc byte[8];
+        Span<byte> check = stackalloc byte[sizeof(ulong)];
         XxHash3.Hash(content, check);
         var epoch = BinaryPrimitives.ReadInt32BigEndian(bytes[EpochOffset..]);
         var revision = BinaryPrimitives.ReadInt64BigEndian(bytes[RevisionOffset..]);
@@ -123,18 +133,18 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     public override string ToString() => ToText(Format);
 
     /// <summary>
-    /// The token for a client whose own was rejected. It differs only in its format byte, and so in its first
-    /// characters. A client replaces its token by one with a lower revision only if those characters differ. After a
-    /// start on old copies of the disks they otherwise would not, because the cluster id and the epoch stay.
+    /// The token for a client whose own was rejected, in a form that makes the client adopt it. A client keeps the
+    /// token with the higher revision, unless their first characters differ. But a cluster that restarts on old copies
+    /// of its disks keeps its id and epoch. So this form has another format byte, which changes those characters.
     /// </summary>
     public string ToRestartString() => ToText(FormatOfRestarts);
 
     private static SitePosition ReadSite(ReadOnlySpan<byte> fields) =>
         new(
             BinaryPrimitives.ReadUInt64BigEndian(fields),
-            BinaryPrimitives.ReadUInt64BigEndian(fields[8..]),
-            BinaryPrimitives.ReadInt64BigEndian(fields[16..]),
-            BinaryPrimitives.ReadInt64BigEndian(fields[24..])
+            BinaryPrimitives.ReadUInt64BigEndian(fields[SiteIdOffset..]),
+            BinaryPrimitives.ReadInt64BigEndian(fields[SiteRevisionOffset..]),
+            BinaryPrimitives.ReadInt64BigEndian(fields[SiteTimeOffset..])
         );
 
     private string ToText(byte format)
@@ -155,12 +165,12 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
             bytes[SitePartOffset] = SitePart;
             var fields = bytes[(SitePartOffset + 1)..];
             BinaryPrimitives.WriteUInt64BigEndian(fields, Site.Lineage);
-            BinaryPrimitives.WriteUInt64BigEndian(fields[8..], Site.Id);
-            BinaryPrimitives.WriteInt64BigEndian(fields[16..], Site.Revision);
-            BinaryPrimitives.WriteInt64BigEndian(fields[24..], Site.Time);
+            BinaryPrimitives.WriteUInt64BigEndian(fields[SiteIdOffset..], Site.Id);
+            BinaryPrimitives.WriteInt64BigEndian(fields[SiteRevisionOffset..], Site.Revision);
+            BinaryPrimitives.WriteInt64BigEndian(fields[SiteTimeOffset..], Site.Time);
         }
 
-        Span<byte> check = stackalloc byte[8];
+        Span<byte> check = stackalloc byte[sizeof(ulong)];
         XxHash3.Hash(bytes[..^ChecksumLength], check);
         check[..ChecksumLength].CopyTo(bytes[^ChecksumLength..]);
         return Base64Url.EncodeToString(bytes);

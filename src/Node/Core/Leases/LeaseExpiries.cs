@@ -72,9 +72,9 @@ internal sealed class LeaseExpiries
     }
 
     /// <summary>
-    /// Extends a lease of shared rows to at least <c>expiresAt</c>, and adds it if it is unknown. Such a lease is
-    /// renewed in the log, by recreating its row, so <c>created</c> is the revision of the renewal. One that is not
-    /// newer than the known revision changes nothing.
+    /// Extends the lease of rows in a shared table to at least <c>expiresAt</c>, and adds it if it is unknown. Other
+    /// sites must learn of such a renewal, so it goes through the log and recreates the lease's row. <c>created</c> is
+    /// the revision of that write. A renewal that is not newer than the known one changes nothing.
     /// </summary>
     public void Renew(long id, long created, TimeSpan ttl, TimeSpan expiresAt)
     {
@@ -97,8 +97,8 @@ internal sealed class LeaseExpiries
     }
 
     /// <summary>
-    /// Keeps a proxy lease from expiring, because another site decides when its rows expire. This adds a hold (see
-    /// <see cref="Hold"/>) that is never released, so the lease always reports its full TTL.
+    /// Keeps a lease from ever expiring here, by a <see cref="Hold"/> that is never released. This is for a proxy: the
+    /// local stand-in for a client's lease at another site, which decides when it ends.
     /// </summary>
     public void Pin(long id, long created)
     {
@@ -193,7 +193,7 @@ internal sealed class LeaseExpiries
     /// A lease's TTL and expiry time; null when there is no such lease. A lease with a hold reports its full TTL from
     /// now on.
     /// </summary>
-    public (TimeSpan Term, TimeSpan Ends, bool IsEnding)? Find(long id, TimeSpan now) =>
+    public (TimeSpan Ttl, TimeSpan Ends, bool IsEnding)? Find(long id, TimeSpan now) =>
         _leases.TryGetValue(id, out var lease)
             ? (lease.Ttl, lease.Holds > 0 ? Later(lease.ExpiresAt, now + lease.Ttl) : lease.ExpiresAt, lease.IsEnding)
             : null;

@@ -323,10 +323,10 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 
-    /// <summary>A lease's TTL (its <c>Term</c>) and remaining time, or why it is not alive.</summary>
+    /// <summary>A lease's TTL and remaining time, or why it is not alive.</summary>
     private LeaseResponse Describe(Tenure tenure, long id) =>
         tenure.Expiries.Find(id, Now) is { IsEnding: false } lease
-            ? new LeaseResponse.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
+            ? new LeaseResponse.Alive(lease.Ttl, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
             : Missing(tenure, id);
 
     // Ending means that the lease has expired, and its end is proposed but not applied yet.

@@ -17,7 +17,7 @@ internal sealed class Tenure(long term)
     // For each lease id, the callers that wait for its end.
     private readonly Dictionary<long, TaskCompletionSource> _watched = [];
 
-    // A lease is identified by its id and the revision that created it.
+    // The leases that have ended before Load, each by its id and the revision that created it. Null after Load.
     private HashSet<(long Id, long Created)>? _endedEarly = [];
 
     /// <summary>The term; an expiry that is decided in it has no effect in another.</summary>
@@ -49,7 +49,7 @@ internal sealed class Tenure(long term)
     /// Loads the leases from a view of the rows. Leases granted since the tenure started are already known, and those
     /// that ended since then must not come back.
     /// </summary>
-    public void Load(IEnumerable<(long Id, long Created, TimeSpan Term)> leases, TimeSpan now)
+    public void Load(IEnumerable<(long Id, long Created, TimeSpan Ttl)> leases, TimeSpan now)
     {
         foreach (var (id, created, ttl) in leases)
         {
@@ -66,7 +66,6 @@ internal sealed class Tenure(long term)
     /// <summary>Removes a lease that has ended, and wakes its watchers.</summary>
     public void Ended(long id, long created)
     {
-        // Until Load has run, remember the ended leases, so that it skips them. Afterwards the set is null.
         _endedEarly?.Add((id, created));
         if (Expiries.Remove(id, created) && _watched.Remove(id, out var watched))
         {

@@ -23,15 +23,13 @@ internal static class ChangedDefaults
             : ConstantOf(added);
 
     /// <summary>
-    /// The columns to remember after a change of the definition. If they are too many, those that were dropped longest
-    /// ago are forgotten.
+    /// The columns to remember after a change of the definition, each in its newest form. If they are too many, those
+    /// that were dropped longest ago are forgotten.
     /// </summary>
     public static ImmutableArray<Column> After(TableDefinition before, TableDefinition after)
     {
-        // A column that has a ValueInOlderRows keeps it in the definition, so it needs remembering only once it is
-        // dropped. A nullable column without one is ambiguous as soon as it gets a default: it may have been added
-        // later, so that old rows show null, or date from the first definition, so that no row lacks it. It is
-        // therefore remembered from the change that gives it the default. These are the names of the candidates.
+        // These columns may show null in old rows: the nullable ones that had no constant default so far, and those
+        // that are remembered already.
         var mayShowNull = before
             .Columns.Where(static column =>
                 column is { Nullable: true, ValueInOlderRows: null } && ConstantOf(column) is null
@@ -45,15 +43,27 @@ internal static class ChangedDefaults
                 .Columns.Concat(before.Columns)
                 .Concat(before.ChangedDefaults)
                 .DistinctBy(static column => column.Name)
-                // Only a column whose default differs from what older rows show needs remembering.
-                .Where(static column => !ConstantOf(column).AsSpan().SequenceEqual(column.ValueInOlderRows))
-                .Where(column =>
-                    column.ValueInOlderRows is null
-                        ? column.Nullable && mayShowNull.Contains(column.Name)
-                        : after.IndexOf(column.Name) < 0
-                )
+                .Where(HasOtherDefaultThanOlderRows)
+                .Where(column => NeedsRemembering(column, after, mayShowNull))
                 .Take(TableDefinition.MaxColumns),
         ];
+    }
+
+    // A column whose default is still what its older rows show can be added again without being remembered.
+    private static bool HasOtherDefaultThanOlderRows(Column column) =>
+        !ConstantOf(column).AsSpan().SequenceEqual(column.ValueInOlderRows);
+
+    private static bool NeedsRemembering(Column column, TableDefinition after, HashSet<string> mayShowNull)
+    {
+        if (column.ValueInOlderRows is not null)
+        {
+            // The definition has that value for as long as it has the column, so remember it only once it is dropped.
+            return after.IndexOf(column.Name) < 0;
+        }
+
+        // Say "note" was added as nullable, so that old rows show null, and now gets the default "none". It then looks
+        // like a column that had this default from the table's creation. So it is remembered from this change on.
+        return column.Nullable && mayShowNull.Contains(column.Name);
     }
 
     private static byte[]? ConstantOf(Column column) => (column.Default as ColumnDefault.Constant)?.Json;

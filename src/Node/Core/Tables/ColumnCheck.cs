@@ -4,6 +4,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// A change of one column that is possible only if the table's rows allow it, such as making it not nullable. Before
 /// the leader stores the new definition, it calls <see cref="Fits"/> for every row, and patches the rows that need it.
 /// </summary>
+/// <remarks>
+/// Two kinds of rows need care. A row that is older than a column lacks it, and shows the column's
+/// <c>ValueInOlderRows</c> instead. And a row keeps the value of a dropped column. If a new column has the same name,
+/// that leftover is hidden unless it fits the new column, which <c>Shows</c> tests.
+/// </remarks>
 /// <param name="Before">The current column; null for a new one.</param>
 /// <param name="Error">
 /// The error to report if a row does not fit; null if every row fits, and some may only need a patch.
@@ -31,17 +36,19 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
         var showsNoStoredValue = stored.IsEmpty || StartsEmpty || Before?.Shows(stored.Span) == false;
         if (showsNoStoredValue)
         {
-            // Readers see ValueInOlderRows, the column's substitute for a missing value. A hidden value that a dropped
-            // column has left must not become visible, so remove it. The row fits if the changed column still has a
-            // substitute, or if the row showed null before and may still do so.
-            patch = !stored.IsEmpty && (StartsEmpty || After.Shows(stored.Span)) ? _removal : null;
-            return After.ValueInOlderRows is not null || (After.Nullable && Before?.ValueInOlderRows is null);
+            // Remove a leftover that the change would make visible.
+            var mustRemoveLeftover = !stored.IsEmpty && (StartsEmpty || After.Shows(stored.Span));
+            patch = mustRemoveLeftover ? _removal : null;
+
+            // The row still needs something to show: the value for older rows, or null if it showed null before.
+            var mayStayNull = After.Nullable && Before?.ValueInOlderRows is null;
+            return After.ValueInOlderRows is not null || mayStayNull;
         }
 
         if (After.Type.Convert(stored) is not { } converted)
         {
-            // The value is not of the new type. That is fine if it is a leftover of a dropped column, which stays
-            // hidden, or if it is null (the only JSON that starts with n) and the column is nullable.
+            // The value is not of the new type. A check without an Error only converts leftovers, and this one stays
+            // hidden. Otherwise only null, the one JSON value that starts with n, can still fit.
             return Error is null || (After.Nullable && stored.Span[0] == 'n');
         }
 

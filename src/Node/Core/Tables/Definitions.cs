@@ -29,7 +29,7 @@ internal sealed class Definitions
     private readonly ConcurrentDictionary<string, Table> _cache = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
 
-    // The table whose writes are held; null for none.
+    // The table whose writes wait while the leader checks its rows for a new definition; null for none.
     private volatile string? _held;
 
     /// <summary>The bytes of all cached tables, including dropped ones. Guarded by the lock.</summary>
@@ -111,9 +111,9 @@ internal sealed class Definitions
         {
             _cachedBytes += table.Bytes - (_cache.GetValueOrDefault(name)?.Bytes ?? 0);
 
-            // The cache is not notified when a table is dropped, so it clears itself when it is too large: a quarter of
-            // the budget above the budget. If the existing tables alone need more than the budget, that would clear it
-            // over and over, so the quarter then counts from their size.
+            // The cache is not notified when a table is dropped, so it clears itself when it grows too large. With a
+            // budget of 8 MB, that is above 10 MB. But if the existing tables alone need 20 MB, it is above 22 MB, or
+            // the cache would be cleared over and over.
             if (rows is not null && _cachedBytes > MaxBytes)
             {
                 _liveBytes = BytesIn(rows);

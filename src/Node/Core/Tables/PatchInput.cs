@@ -48,9 +48,9 @@ internal static class PatchInput
             return error;
         }
 
-        // Use the newer features (defaults for missing columns, and a limit on the items of a merged row) only if the
-        // cluster's state version already allows them. A patch must not raise it, because that would prevent a
-        // downgrade to 0.2.0.
+        // Two fields of a patch need a newer state version: Missing, and MaxItems, which limits the size of a shared
+        // table's merged rows. Set them only if the cluster has that version already. A patch must not raise it,
+        // because that would prevent a downgrade to 0.2.0.
         var missing = Writable.At(defaults.StateVersion).PatchedDefaults ? MissingFor(definition, json) : [];
         var isBounded = Writable.At(defaults.StateVersion).BoundedPatches && SharedLimits.IsBounded(definition);
 
@@ -67,8 +67,10 @@ internal static class PatchInput
     }
 
     /// <summary>
-    /// A row that is older than a column lacks it, and shows the column's default. This returns those defaults, as one
-    /// JSON object, for the columns into which the patch merges an object; empty for none.
+    /// The values that the patch merges into if the row lacks their columns, as one JSON object; empty for none. For
+    /// example, the column <c>size</c> was added with the default <c>{"w":1}</c>, which older rows show but don't
+    /// store. The patch <c>{"size":{"h":2}}</c> must give them <c>{"w":1,"h":2}</c>, so this returns
+    /// <c>{"size":{"w":1}}</c>.
     /// </summary>
     private static byte[] MissingFor(TableDefinition definition, JsonElement json)
     {

@@ -96,14 +96,23 @@ internal sealed class RowFilter
     /// </summary>
     private static int SearchValue(ReadOnlySpan<byte> row, ReadOnlySpan<byte> name)
     {
+        // Other names could be stored with escapes, or be confused with the punctuation between two strings.
         var isWord = !name.IsEmpty && char.IsAsciiLetter((char)name[0]) && name.IndexOfAny("\"\\"u8) < 0;
-        for (var from = 1; isWord && row[0] == '{' && row[from..].IndexOf(name) is >= 0 and var found; )
+        if (!isWord || row[0] != '{')
+        {
+            return NotFound;
+        }
+
+        // Visit each occurrence of the name, until one has a quote before it, and a quote and a colon after it.
+        var from = 1;
+        while (row[from..].IndexOf(name) is >= 0 and var found)
         {
             var start = from + found;
             from = start + name.Length;
             if (row[start - 1] == '"' && row[from..].StartsWith("\":"u8))
             {
-                return row[1..start].IndexOfAny("{\\"u8) < 0 ? from + "\":".Length : NotFound;
+                var isCertain = row[1..start].IndexOfAny("{\\"u8) < 0;
+                return isCertain ? from + "\":".Length : NotFound;
             }
         }
 
@@ -130,10 +139,10 @@ internal sealed record BoundFilter(
     // The operand as a number; null if it is none.
     private readonly double? _number = NumberOf(Operand.Span);
 
-    // A shortcut for equality with a string: a row that has no escapes can pass only if it contains this text. It is
-    // the operand without its quotes, which are too common to search for quickly. It is empty if the shortcut does not
-    // apply, as when a row may lack the column and show a default.
-    private readonly ReadOnlyMemory<byte> _needle =
+    // A shortcut for a filter such as name:eq:Ann. A row without escapes can pass only if its bytes contain Ann. The
+    // quotes are left out, because they are too common to search for quickly. Empty if the shortcut does not apply, as
+    // when a row may lack the column and show a default.
+    private readonly ReadOnlyMemory<byte> _requiredText =
         Comparison == Comparison.Equal && IsPlainText(Operand.Span) && Column?.ValueInOlderRows is null
             ? Operand[1..^1]
             : default;
@@ -148,7 +157,7 @@ internal sealed record BoundFilter(
     /// <inheritdoc cref="RowFilter.Accepts"/>
     public bool Accepts(ReadOnlySpan<byte> row)
     {
-        if (!_needle.IsEmpty && row.IndexOf(_needle.Span) < 0 && !row.Contains((byte)'\\'))
+        if (!_requiredText.IsEmpty && row.IndexOf(_requiredText.Span) < 0 && !row.Contains((byte)'\\'))
         {
             return false;
         }
@@ -171,10 +180,12 @@ internal sealed record BoundFilter(
         var value = row[RowFilter.Find(row, Name)];
         if (Column is not null)
         {
+            // The row may be older than the column, or have an unfit value that a dropped column has left.
             value = !value.IsEmpty && Column.Shows(value) ? value : Column.ValueInOlderRows;
         }
         else if (value.IsEmpty && Path.Length > 0)
         {
+            // No member is called "address.city", so descend from the row itself.
             value = row;
         }
         else

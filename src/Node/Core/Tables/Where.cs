@@ -8,9 +8,14 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
 /// A filter on one column, as callers write it: <c>column:op:value</c>. The column's type decides how the value is
-/// read: as text for strings, and as JSON otherwise. In a column of any type, or a table without columns, a row's
-/// string is compared with the value as text, and anything else with the value as JSON. <c>null</c> matches null in
-/// every column, and text in double quotes is always a JSON string. Dots lead into objects.
+/// read. For example:
+/// <code>
+/// age:gt:30              a number column: the value is JSON
+/// name:eq:Ann            a string column: the value is text, or a JSON string if it has double quotes
+/// tag:eq:5               a column of any type, or a table without columns: it matches both 5 and "5"
+/// name:eq:null           null, in every type of column
+/// address.city:eq:Rome   dots lead into objects
+/// </code>
 /// </summary>
 /// <param name="Comparison">How its value is compared.</param>
 /// <param name="Text">The operand, as the caller wrote it.</param>
@@ -71,9 +76,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return new ValidationError(Column, $"is compared with '{Text}', which {wrong}");
         }
 
-        // In two cases an operand that is no JSON string also matches the string with the same text. In a column of any
-        // type, eq:5 finds 5 and "5". In a string column that is not nullable, eq:null finds "null". With other
-        // comparisons null stays null there, because ne:null asks for every row that has a value.
+        // An operand that is no JSON string may also match the string with the same text, in two cases:
+        // - In a column of any type, eq:5 finds 5 and "5".
+        // - A string column that is not nullable has no null, so eq:null finds the word "null". This holds only for eq,
+        //   because ne:null asks for every row that has a value.
         var canOnlyBeText = type == ColumnKind.String && !isNullable && Comparison == Comparison.Equal;
         var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
@@ -99,6 +105,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
 
     private static byte[] Quote(string text) => JsonText.Write(writer => writer.WriteStringValue(text));
 
+    /// <summary>Turns the caller's text into JSON, in the form in which a column of this type stores it.</summary>
     /// <returns>What is wrong with the text; null if it fits the type.</returns>
     private string? ReadOperand(ColumnKind type, out byte[] operand)
     {

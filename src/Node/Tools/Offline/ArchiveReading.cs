@@ -17,8 +17,8 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <param name="history">The listed files of one cluster and epoch. They may be only the recent ones.</param>
 /// <param name="target">Where they must lead.</param>
 /// <param name="avoidsDamage">
-/// Whether to plan again after a damaged or unreadable file. If false, that happens only for a backup whose rows of
-/// tables without a leader are newer than the target.
+/// Whether to plan again after a damaged or unreadable file. A restore does, but a verification must report the damage.
+/// Both plan again after an intact file that does not suit the target, such as a backup whose rows are too new.
 /// </param>
 /// <param name="inputOf">Gives the way to read a file.</param>
 /// <param name="warn">Gets a line for each unusable file.</param>
@@ -55,7 +55,7 @@ internal sealed class ArchiveReading(
 
         // The default target means the newest revision. Fix it now, or leaving out a file could lower it.
         var fixedTarget = target == default ? new RestoreTarget(history.Files[^1].Revision) : target;
-        for (var fruitless = 0; ; )
+        for (var fruitlessAttempts = 0; ; )
         {
             BackupChain? chain = null;
             _opened.Clear();
@@ -66,7 +66,8 @@ internal sealed class ArchiveReading(
             }
             catch (Exception failed) when (FileAtFault(failed) is { } file)
             {
-                fruitless = chain?.Progress.Files > 0 ? 0 : fruitless + 1;
+                // One file is to blame. Leave it out, and list the older files if the recent ones no longer suffice.
+                fruitlessAttempts = chain?.Progress.Files > 0 ? 0 : fruitlessAttempts + 1;
                 _unusable.Add(file.Address);
                 _nodesWithUnusable.Add(file.Prefix);
                 if (listAll is not null && OtherFilesThatReach(fixedTarget) is null)
@@ -74,7 +75,7 @@ internal sealed class ArchiveReading(
                     (history, listAll) = (await listAll(), null);
                 }
 
-                if (fruitless == MaxFruitlessAttempts || OtherFilesThatReach(fixedTarget) is not { } others)
+                if (fruitlessAttempts == MaxFruitlessAttempts || OtherFilesThatReach(fixedTarget) is not { } others)
                 {
                     warn($"no other files reach {target}; without the unusable ones, {history.Without(IsUnusable)}");
                     throw;
@@ -85,7 +86,7 @@ internal sealed class ArchiveReading(
             }
             catch (BackupException unfit) when (unfit.ExitCode == ExitCode.Usage && listAll is not null)
             {
-                // An older full backup may fit the keys or the time.
+                // No single file is to blame, but the recent ones don't suit the keys or the time. Older ones may.
                 (history, listAll) = (await listAll(), null);
                 files = _unusable.Count == 0 ? history : history.Without(IsUnusable);
             }
@@ -98,15 +99,25 @@ internal sealed class ArchiveReading(
     /// names two files, the later one is blamed.
     /// </summary>
     private ArchivedFile? FileAtFault(Exception failure) =>
-        failure is not AgeNoKeyException
-        && (
-            avoidsDamage
-                ? failure is BackupException or IOException or UnauthorizedAccessException
-                : failure is BackupException { ExitCode: ExitCode.Usage }
-        )
+        MayOtherFilesHelp(failure)
             ? _opened.FindLast(file => failure.Message.Contains(file.Address, StringComparison.Ordinal))
             : null;
 
+    private bool MayOtherFilesHelp(Exception failure)
+    {
+        if (failure is AgeNoKeyException)
+        {
+            // No key decrypts the file, and the plan has already preferred those that can be opened.
+            return false;
+        }
+
+        // The exit code Usage means that the file is intact, but does not suit the target.
+        return avoidsDamage
+            ? failure is BackupException or IOException or UnauthorizedAccessException
+            : failure is BackupException { ExitCode: ExitCode.Usage };
+    }
+
+    // The prefix is tested first, because a file's address is built on demand.
     private bool IsUnusable(ArchivedFile file) =>
         _nodesWithUnusable.Contains(file.Prefix) && _unusable.Contains(file.Address);
 
@@ -142,7 +153,7 @@ internal sealed class ArchiveReading(
             candidates.PlanForKeys(
                 end,
                 // A restore can start only from a full backup that has nothing after the target.
-                isBase: full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
+                mayStartFrom: full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
                 hasKey: HasKeyFor
             );
     }

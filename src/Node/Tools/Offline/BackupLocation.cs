@@ -205,6 +205,7 @@ internal sealed class BackupLocation : IDisposable
     /// </returns>
     private async Task<(ArchivedHistory? History, bool IsWhole)> ListRecentAsync(RestoreTarget target)
     {
+        // A --history with an id after its name is no subfolder, and needs the listing of all files.
         var canSkip = _store is S3Store && _history == HistoryFolder;
         var starts = ListingStart.Widening(
             target.Time ?? TimeProvider.System.GetUtcNow(),
@@ -219,11 +220,13 @@ internal sealed class BackupLocation : IDisposable
                 break;
             }
 
+            // No old file was left out, so this is the whole history.
             if (!start.HasSkipped)
             {
                 return (seen, IsWhole: true);
             }
 
+            // The old files that were fetched anyway have gaps between them, so plan only with those since the start.
             var recent = seen.Without(file => file.CreatedAt < start.Time);
             if (recent.RangeOf(target with { Revision = target.Revision ?? seen.Files[^1].Revision }) is not null)
             {

@@ -18,7 +18,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Restores backups into a data folder, which becomes the first node of a new cluster, in a new epoch of the history.
+/// Restores backups into a data folder, which becomes the first node of a new cluster. That cluster gets a new id and
+/// the next epoch, which counts restores, so that the old cluster's session tokens and cursors are rejected.
 /// </summary>
 /// <param name="Data">The folder, which must be empty or not exist.</param>
 /// <param name="Node">The node's id.</param>
@@ -34,7 +35,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     public bool? RaisesRevision { get; init; }
 
     /// <summary>
-    /// Whether to continue above those revisions too, but keep the history of rows, which a raise drops.
+    /// Whether to continue above all revisions of the old cluster, but keep the older versions of rows readable.
+    /// <see cref="RaisesRevision"/> drops those.
     /// </summary>
     public bool SkipsRevisions { get; init; }
 
@@ -122,10 +124,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
-        // 3. Fences and lease ids derive from revisions. If the backup ends at revision 100, the old cluster may have
-        // given out the fence 150, which the new one must not repeat. So RevisionRaise.Run either raises the revision,
-        // or stores an offset that is added to new ids. It also records that etcd's clients have used the cluster. An
-        // old state version has no offset, so without a raise or such clients there is nothing to write.
+        // 3. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
+        // the backup ends at revision 100, the old cluster may have given out the fence 150. "start" is the position of
+        // the rows after this step.
         var raises = SkipsRevisions || (RaisesRevision ?? last.EtcdClients);
         var (start, stateVersion, now) = (position, last.StateVersion, TimeProvider.System.GetUtcNow());
         if (SkipsRevisions)
@@ -135,6 +136,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
         else if (RevisionRaise.KeepsIdsApart(raises, stateVersion) || last.EtcdClients)
         {
+            // This raises the revision, or else stores an offset for new ids if the state version allows one. It also
+            // records that etcd's clients have used the cluster.
             start = RevisionRaise.Run(rowsFolder, last.EtcdClients, raises, now, stateVersion);
         }
 

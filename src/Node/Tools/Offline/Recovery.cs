@@ -20,11 +20,12 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 /// <remarks>
 /// It has two steps. <see cref="RewriteIdentity"/> makes the folder that of the new cluster. <see cref="ForkAsync"/>
-/// then records the fork: the last revision that the new history shares with the old one.
+/// then records the fork: the last revision that the new cluster shares with the old one.
 /// <para>
-/// The fork is for the replicas of tables without a leader, which outlive the recovery. For example, the chosen log
-/// ends at revision 100, and another node has a replica of a table that was created at 105. The fork 100 tells that
-/// node that the table no longer exists. It is stored in the lineage, the list of the cluster's former histories.
+/// The fork matters for tables without a leader, whose replicas other nodes may bring into the new cluster. For
+/// example, the chosen log ends at revision 100, and another node has a replica of a table that was created at 105. The
+/// fork 100 tells that node that the table no longer exists. <c>ReplicaLineage</c> is the file that lists each former
+/// cluster with its fork.
 /// </para>
 /// </remarks>
 internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
@@ -65,6 +66,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
 
     /// <summary>The folders whose history differs from that of <see cref="Newest"/>.</summary>
+    /// <remarks>That happens if a majority restarted with empty folders, and made other writes.</remarks>
     public List<SurvivingFolder> Diverged =>
         field ??= Newest is { } newest
             ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.DivergesFrom(folder))]
@@ -169,12 +171,14 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));
 
+        // A lineage names a former cluster by its history id: its cluster id XOR the random number (Origin) that it
+        // drew at its creation.
+        var oldHistoryId = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
+
         // Save the lineage before the identity. A node with the new id but without the lineage would treat its replica
-        // as another cluster's. The old history's id is its cluster id XOR the random number that the cluster drew at
-        // its creation (0 for none).
-        var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
+        // as another cluster's.
         ReplicaLineage
-            .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, ReplicaLineage.Load(chosen.Path))
+            .Of(IdOf(identity), parent: oldHistoryId, chosen.Last.Index, before.Epoch, ReplicaLineage.Load(chosen.Path))
             .Save(chosen.Path);
 
         // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
@@ -202,7 +206,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         var disk = LocalDisk.Instance;
         if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
         {
-            // The marker says how far the log was synced. If it is of a log that was lost, this one would look damaged.
+            // The sync marker says how far the log was on disk. It may still be that of the log whose loss caused the
+            // rebuild, and would then make this log look truncated.
             SyncMarker.Remove(disk, chosen.Path);
             (pointer with { Phase = RebuildPhase.None, Reason = "" }).Write(disk, chosen.Path);
         }
@@ -235,7 +240,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         {
             // Only tables without a leader need the fork. There are none, so record that nothing is shared, which saves
             // opening the rows.
-            lineage.ForkedAt(0).Save(chosen.Path);
+            lineage.ForkedAt(revision: 0).Save(chosen.Path);
             return null;
         }
 

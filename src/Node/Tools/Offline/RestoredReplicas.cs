@@ -23,7 +23,8 @@ internal sealed record RestoredTable(string Name, long Rows, string? File)
 
 /// <summary>
 /// Restores the tables without a leader. They have no revisions, so each full backup and each increment has all their
-/// rows, and a table is taken from the last backup that has it. A table's id is the revision that created it.
+/// rows, and a table is taken from the last backup that has it. A table's id is <c>Created</c>, the revision that
+/// created it.
 /// </summary>
 /// <remarks>
 /// For example, the backups end at revisions 100 and 150, and the restore stops at 120. The tables come from the second
@@ -39,16 +40,15 @@ internal static class RestoredReplicas
     /// <param name="revision">The revision at which that stopped.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)
     {
-        // Assembling has left the last backup's rows in one file: in the example, those from revision 150. That file
-        // becomes the result. If the restore stops before that backup's end, as at 120, a second file has the rows of
-        // the backup before it, from 100. The tables that only the second file has are appended to the first.
+        // In the example, lastRows has the rows from 150, and earlierRows those from 100. The second file exists only
+        // if the restore stops inside the last backup. The tables that only it has are appended to the first file.
         var lastRows = Path.Combine(folder, ReplicasFile.Name);
         var earlierRows = Path.Combine(folder, ReplicasFile.Earlier);
         var last = chain.Backups[^1];
         var restoresAllOfLast = last.Header.Revision <= revision;
 
-        // Without a file, the last backup has no table without a leader. Then the restored store has none either,
-        // unless it stops earlier, or segments (small files of later revisions) were replayed and have created one.
+        // A shortcut: the restored store is exactly that of the last backup, which has no table without a leader.
+        // Segments, the small files with later revisions, could have created one.
         var endsAtLastBackup = restoresAllOfLast && chain.Segments == 0;
         if (endsAtLastBackup && !File.Exists(lastRows))
         {
@@ -68,12 +68,17 @@ internal static class RestoredReplicas
         File.Delete(earlierRows);
         return [.. tables.Select(Describe)];
 
-        // The header lists the tables, except in the older backup format 2. There a table is included if it has
-        // records, or if it existed at the backup's revision and so was merely empty.
-        bool IsInLastBackup(Table table) =>
-            last.Header.Leaderless.IsDefault
-                ? lastCounts.ContainsKey(table.Created) || (restoresAllOfLast && last.Header.HasLeaderlessRows)
-                : last.Header.Leaderless.Contains(table.Created);
+        bool IsInLastBackup(Table table)
+        {
+            if (!last.Header.Leaderless.IsDefault)
+            {
+                return last.Header.Leaderless.Contains(table.Created);
+            }
+
+            // The header of the older backup format 2 does not list the tables. There a table is included if it has
+            // records, or if it existed at the backup's revision and so was merely empty.
+            return lastCounts.ContainsKey(table.Created) || (restoresAllOfLast && last.Header.HasLeaderlessRows);
+        }
 
         bool IsOnlyInEarlierBackup(Table table) =>
             !IsInLastBackup(table) && File.Exists(earlierRows) && table.Created <= chain.Backups[^2].Header.Revision;

@@ -10,20 +10,26 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Moves a restored or recovered store past every revision that the old cluster can have reached. For example, a backup
-/// ends at revision 100, and an etcd client has seen 150. It knows no epochs, so its watch would miss the new revisions
-/// 101 to 150. After a raise it gets the error "compacted", which makes it read everything again.
-/// <para>
-/// Lease ids, fences and generated keys derive from revisions too, and must not repeat. There are three ways:
-/// <see cref="Raise"/> moves the revision up, and drops the history of rows. <see cref="Skip"/> moves it up, and keeps
-/// that history. <see cref="Keep"/> leaves the revision, and stores an offset that is added to new ids and keys. The
-/// offset is a note: a small replicated value outside the rows.
-/// </para>
-/// <para>
+/// Keeps a restored or recovered cluster from repeating numbers that the old cluster has given out.
+/// </summary>
+/// <remarks>
+/// For example, a backup ends at revision 100, and the old cluster had reached 150. Lease ids, fences and generated
+/// keys derive from revisions, so those from 101 to 150 would come twice. And an etcd client that has seen 150 can't
+/// detect a restore, so its watch would miss the new 101 to 150. The operator has three choices:
+/// <list type="bullet">
+/// <item>
+/// <see cref="Raise"/> moves the revision far up, and compacts the history. The etcd client then gets the error
+/// "compacted", and reads everything again.
+/// </item>
+/// <item><see cref="Skip"/> moves the revision up too, but keeps the history.</item>
+/// <item>
+/// <see cref="Keep"/> leaves the revision, and stores an offset that is added to new ids and keys. <c>Notes</c> has
+/// such small replicated values.
+/// </item>
+/// </list>
 /// A recovery has a log, and calls <see cref="RunAsync"/>. A restore has only rows so far, and calls <see cref="Run"/>
 /// or <see cref="SkipRevisions"/>.
-/// </para>
-/// </summary>
+/// </remarks>
 internal static class RevisionRaise
 {
     /// <summary>Raises the revision, even if etcd clients have not used the cluster.</summary>
@@ -183,6 +189,8 @@ internal static class RevisionRaise
             using (var view = rows.Read())
             {
                 target = TargetOf(view, now);
+
+                // First reset the offset of an earlier restore, and move the subscriptions to the new revision.
                 Transaction[] etcd = hasEtcdClients ? [Notes.RecordEtcdClients] : [];
                 var transactions = etcd.Concat(SubscriptionMoves(view, target));
                 changes = [Notes.EncodeIdOffset(0), .. transactions.Select(one => EntryCodec.EncodeTransaction(one))];
@@ -202,8 +210,7 @@ internal static class RevisionRaise
     /// </summary>
     public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || Writable.At(stateVersion).IdOffset;
 
-    // The encoded transactions to apply. Without a raise, they set the offset that is added to revisions to make ids.
-    // With one, they reset that offset and raise the revision.
+    /// <summary>The encoded transactions that raise the revision, or else set the offset for ids.</summary>
     private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
     {
         using var view = rows.Read();
@@ -211,8 +218,8 @@ internal static class RevisionRaise
         var target = TargetOf(view, now);
         if (!raises)
         {
-            // An id is the revision plus the offset, so this offset continues the ids at the target. The nodes of an
-            // older state version know no offset, so nothing is written for them.
+            // An id is the revision plus the offset, so this offset continues the ids at the target. The state version
+            // says what the nodes add it to: ids and generated keys, only ids, or nothing.
             var shift = Notes.EncodeIdOffset(target - rows.Applied.Revision);
             return Writable.At(stateVersion) switch
             {
@@ -222,6 +229,7 @@ internal static class RevisionRaise
             };
         }
 
+        // The compaction does the raise. Ids are then high enough by themselves, so an earlier offset is reset.
         var raise = KubernetesKeyTransactions(view)
             .Concat(SubscriptionMoves(view, target))
             .Append(Compaction.Of(target, raises: true))

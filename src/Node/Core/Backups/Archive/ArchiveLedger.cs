@@ -21,8 +21,8 @@ internal sealed class ArchiveLedger
     // The revision that the last segment reaches; null without segments.
     private long? _lastSegmentRevision;
 
-    // Lets segments start before the first full listing has ended: the revision of the newest file that a quick listing
-    // has found. Null at any other time.
+    // Listing all files after a start may take minutes, so the node first looks up only the newest one. This is that
+    // file's revision, until the listing has ended. Null at any other time.
     private long? _resumedAt;
 
     // The full backup that is being written; null for none.
@@ -83,21 +83,22 @@ internal sealed class ArchiveLedger
     /// <summary>The revision that the next segment builds on; null if a full backup must come first.</summary>
     /// <param name="isInHistory">Whether the node still has all revisions after a given one.</param>
     /// <remarks>
-    /// It is usually the archived revision, where the last segment ends. There are three exceptions. If segments reach
-    /// 100, and a full backup has 120, the next segment still builds on 100, so that 101 to 119 can be restored too. If
-    /// the node's history no longer has what follows the files, it builds on a full backup that is being written. And
-    /// before the first listing has ended, it builds on the file from <see cref="ResumeAt"/>.
+    /// It is usually <see cref="ArchivedRevision"/>. The other candidates cover three special cases.
     /// </remarks>
     public long? NextSegmentBase(Func<long, bool> isInHistory)
     {
         lock (_gate)
         {
             var archived = ArchivedRevision;
+
+            // Segments reach 100, and a full backup has 120. Build on 100, so that 101 to 119 can be restored too.
             var overtakenSegment = _lastSegmentRevision < archived ? _lastSegmentRevision : null;
 
-            // What the files will restore once the full backup that is being written is complete.
+            // The node has compacted the revisions that follow the files. Build on the full backup that is being
+            // written, or on the segments that already follow it.
             long? afterPendingFull = _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null;
 
+            // The node has just started, and knows only its newest file. Build on that, or on the segments since.
             var beforeFirstListing = _resumedAt is null ? null : _lastSegmentRevision ?? _resumedAt;
 
             // Take the first candidate that the node's history still has.
@@ -107,8 +108,8 @@ internal sealed class ArchiveLedger
     }
 
     /// <summary>
-    /// Whether a log entry is saved already, or will be by the first full backup, which is being written. File names
-    /// have no log index, so only the files that this process wrote count.
+    /// Whether a log entry needs no segment: it is in a file that this process wrote, or in the very first full backup,
+    /// which is being written. Older files don't count, because their names have no log index.
     /// </summary>
     public bool HasEntry(long index)
     {

@@ -44,17 +44,8 @@ internal sealed partial record ArchivedFile(
     // A restore may correct CreatedAt, which must not change the name.
     private readonly DateTime _timeInName = CreatedAt.UtcDateTime;
 
-    /// <summary>Orders files from the oldest to the newest. The clock decides only within one revision.</summary>
-    public static Comparer<ArchivedFile> Order { get; } =
-        Comparer<ArchivedFile>.Create(
-            static (first, second) =>
-                (first.Revision, first.CreatedAt).CompareTo((second.Revision, second.CreatedAt)) is not 0 and var order
-                    ? order
-                    : string.CompareOrdinal(
-                        first.Prefix == second.Prefix ? first.Address : first.Prefix,
-                        first.Prefix == second.Prefix ? second.Address : second.Prefix
-                    )
-        );
+    /// <summary>Orders files from the oldest to the newest: by revision, then by time, and then by name.</summary>
+    public static Comparer<ArchivedFile> Order { get; } = Comparer<ArchivedFile>.Create(CompareAge);
 
     /// <summary>Its path or URL.</summary>
     public string Address => Folder + Name;
@@ -70,7 +61,7 @@ internal sealed partial record ArchivedFile(
             IsEncrypted ? BackupFormat.EncryptedSuffix : ""
         );
 
-    /// <summary>The epoch in its name; 0 if that is no number.</summary>
+    /// <summary>The epoch, from the <c>-eEPOCH-</c> at the end of its prefix; 0 if that is no number.</summary>
     public int Epoch =>
         int.TryParse(Prefix.AsSpan()[(Prefix.LastIndexOf('e') + 1)..^1], CultureInfo.InvariantCulture, out var epoch)
             ? epoch
@@ -158,6 +149,20 @@ internal sealed partial record ArchivedFile(
     public bool Matches(BackupHeader header) =>
         BackupOwner.Of(header).History == History && Name == PreparedBackup.NameOf(header, IsEncrypted);
 
+    private static int CompareAge(ArchivedFile first, ArchivedFile second)
+    {
+        var order = (first.Revision, first.CreatedAt).CompareTo((second.Revision, second.CreatedAt));
+        if (order != 0)
+        {
+            return order;
+        }
+
+        // An address is built on demand, so compare the prefixes instead where they differ.
+        return first.Prefix == second.Prefix
+            ? string.CompareOrdinal(first.Address, second.Address)
+            : string.CompareOrdinal(first.Prefix, second.Prefix);
+    }
+
     [GeneratedRegex(
         """
             ^(?<prefix>.+-e[0-9]+-)(?<time>[0-9]{8}T[0-9]{9}Z)-r(?<revision>0|[1-9][0-9]{0,17})
@@ -167,6 +172,7 @@ internal sealed partial record ArchivedFile(
     )]
     private static partial Regex NamePattern();
 
+    // A history's name: CLUSTER-CLUSTERID-eEPOCH.
     [GeneratedRegex(@"^(?<cluster>[^/]+)-[0-9a-f]{16}-e(?<epoch>[0-9]+)\z")]
     private static partial Regex HistoryPattern();
 }

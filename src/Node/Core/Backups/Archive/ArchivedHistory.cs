@@ -70,7 +70,8 @@ internal sealed class ArchivedHistory
     public IReadOnlyList<ArchivedFile> Files => _files;
 
     /// <summary>
-    /// Groups the files of an archive by history. Where several clusters have used one name, their ids extend it.
+    /// Groups the files of an archive by history. Two clusters have the same history name if one was started again on
+    /// empty disks. Their histories are then called <c>NAME-ID</c>, with each cluster's random history id.
     /// </summary>
     public static List<ArchivedHistory> Of(IEnumerable<ArchivedFile> files) =>
         [
@@ -78,9 +79,10 @@ internal sealed class ArchivedHistory
                 .GroupBy(file => file.History)
                 .SelectMany(sameName =>
                 {
-                    var isShared = sameName.Select(file => file.HistoryId).OfType<string>().Distinct().Count() > 1;
+                    var hasSeveralClusters =
+                        sameName.Select(file => file.HistoryId).OfType<string>().Distinct().Count() > 1;
                     return sameName.GroupBy(file =>
-                        isShared && file.HistoryId is { } id ? $"{file.History}-{id}" : file.History
+                        hasSeveralClusters && file.HistoryId is { } id ? $"{file.History}-{id}" : file.History
                     );
                 })
                 .OrderBy(group => group.Key, StringComparer.Ordinal)
@@ -97,23 +99,28 @@ internal sealed class ArchivedHistory
 
     /// <summary>Chooses a full backup, and the files that lead from it to a target.</summary>
     /// <param name="target">Where the restore stops.</param>
-    /// <param name="isBase">
-    /// Whether a full backup has nothing after the target. If the target is a time, only the header can prove that:
-    /// the name has the time of the node's clock, but revisions have that of the leader's.
+    /// <param name="mayStartFrom">
+    /// Whether the restore may start from a full backup, because that has no write after the target. For a target time,
+    /// the caller must read the header: the name has the time of the node's clock, but writes have that of the
+    /// leader's.
     /// </param>
     /// <returns>For a time, the files go on to the end of the range, and the replay finds where to stop.</returns>
     /// <exception cref="BackupException">The target is in a gap, or outside the archive.</exception>
-    public List<ArchivedFile> Plan(RestoreTarget target, Func<ArchivedFile, bool> isBase)
+    public List<ArchivedFile> Plan(RestoreTarget target, Func<ArchivedFile, bool> mayStartFrom)
     {
+        // Without a target revision, go to the newest one. File names don't show which revision a time means, so a plan
+        // for a time goes to the end of its range.
         var revision = target.Revision ?? _files[^1].Revision;
         var range = RangeOf(target with { Revision = revision }) ?? throw Unreachable(target);
         var end = target.Time is null ? revision : range.To;
         bool IsWithinTarget(ArchivedFile file) =>
             file.Revision <= end && (target.Time is null || file.CreatedAt <= target.Time);
 
+        // Start with the newest suitable full backup, go on to the newest increment, and then to the end.
         var full =
-            _files.FindLast(file => file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && isBase(file))
-            ?? throw Unreachable(target);
+            _files.FindLast(file =>
+                file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && mayStartFrom(file)
+            ) ?? throw Unreachable(target);
         List<ArchivedFile> plan = [full];
         ExtendToNewestIncrement(plan, IsWithinTarget);
         Extend(plan, _files, end, IsWithinTarget);
@@ -122,27 +129,29 @@ internal sealed class ArchivedHistory
     }
 
     /// <summary>
-    /// Like <see cref="Plan"/>, but falls back to the files of one node if the keys don't open those of another.
-    /// That happens while the nodes get new keys one after the other. The fallback reaches the same target.
+    /// Like <see cref="Plan"/>, for encrypted files. The usual plan may mix the files of several nodes. While the nodes
+    /// get new keys one after the other, the user's keys may open only some of those. This then looks for one node
+    /// whose files reach the same target alone. <paramref name="hasKey"/> says whether the user's keys open a file.
     /// </summary>
     public List<ArchivedFile> PlanForKeys(
         RestoreTarget target,
-        Func<ArchivedFile, bool> isBase,
+        Func<ArchivedFile, bool> mayStartFrom,
         Func<ArchivedFile, bool> hasKey
     )
     {
         var nodes = _files.GroupBy(file => file.Prefix).ToList();
         if (nodes.Count == 1)
         {
-            return Plan(target, isBase);
+            return Plan(target, mayStartFrom);
         }
 
         // Opening every segment would double the requests, so each node's first one stands for the others.
         bool IsReadable(List<ArchivedFile> plan) =>
             plan.DistinctBy(file => file.IsSegment ? file.Prefix : file.Address).All(hasKey);
 
-        // A full backup without a key can't be checked. It is accepted here, and makes the plan unreadable below.
-        var planOfAllNodes = Plan(target, full => !hasKey(full) || isBase(full));
+        // mayStartFrom may have to read the header, which needs the key. So accept a full backup without a key here,
+        // and let IsReadable reject the plan.
+        var planOfAllNodes = Plan(target, full => !hasKey(full) || mayStartFrom(full));
         if (IsReadable(planOfAllNodes))
         {
             return planOfAllNodes;
@@ -154,7 +163,7 @@ internal sealed class ArchivedHistory
         {
             try
             {
-                var plan = new ArchivedHistory(Name, node).Plan(fixedTarget, isBase);
+                var plan = new ArchivedHistory(Name, node).Plan(fixedTarget, mayStartFrom);
                 if (IsReadable(plan))
                 {
                     return plan;
@@ -254,8 +263,8 @@ internal sealed class ArchivedHistory
     }
 
     /// <summary>
-    /// Inserts the newest segment within the target, if the plan reaches its revision by an older file. The segment
-    /// adds no revision then, but it has newer progress of subscriptions, which changes without revisions.
+    /// Inserts the newest segment within the target, even if it adds no revision. A subscription's progress is saved
+    /// without a new revision. So of two files that end at revision 150, the later one may have more progress.
     /// </summary>
     private void InsertNewestSegment(List<ArchivedFile> plan, Func<ArchivedFile, bool> isWithinTarget)
     {

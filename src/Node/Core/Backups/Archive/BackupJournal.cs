@@ -25,19 +25,22 @@ internal enum FileOrigin
 }
 
 /// <summary>
-/// Remembers across restarts which files in the store (the backup folder or bucket) are this node's own, and which
-/// uploads were completed. The node claims each file before its upload and confirms it afterwards. After each listing
-/// of the store, <see cref="FileOwnership"/> judges the other files, and records their origins here. Thread-safe.
+/// Remembers across restarts which files in the store (the backup folder or bucket) this node wrote, and which of its
+/// uploads were completed. Each file's entry has its <see cref="FileOrigin"/>. Thread-safe.
 /// </summary>
 /// <remarks>
-/// The journal is a file in the data folder, so it shares the fate of the node's rows. If that folder is lost or
-/// replaced by an old copy, the node no longer knows the later backups as its own. An entry has two lines, <c>ORIGIN
-/// NAME</c> and optionally <c>Length BYTES NAME</c>. Later lines override earlier ones.
+/// The node calls <see cref="Claim"/> before each upload, and <see cref="Confirm"/> after it. After each listing of the
+/// store, <see cref="FileOwnership"/> judges the other files, and passes their origins to <see cref="Update"/>.
 /// <para>
-/// Segments are the small, frequent files between backups, and may number a million. So the journal names only the
-/// newest. An entry for a segment that is not <c>Own</c> covers the older segments of the same node too: if node A's
-/// segment up to revision 500 is <c>Unproven</c>, so are A's unnamed segments up to 500. Any other unnamed segment has
-/// no recorded origin. A file's <c>Prefix</c> identifies the node that wrote it.
+/// The journal is a file in the data folder. If that folder is replaced by an old copy, the node therefore no longer
+/// takes the later backups for its own. An entry is a line <c>ORIGIN NAME</c>, and optionally a line <c>Length BYTES
+/// NAME</c>. Later lines override earlier ones.
+/// </para>
+/// <para>
+/// Segments are the small, frequent files between backups, and may number a million. So only the newest have entries,
+/// and an entry that is not <c>Own</c> covers the older segments of the same node. For example, if node A's segment at
+/// revision 500 is <c>Unproven</c>, so are A's earlier segments that have no entry. A file's <c>Prefix</c> identifies
+/// the node that wrote it.
 /// </para>
 /// </remarks>
 internal sealed class BackupJournal(string dataFolder)
@@ -46,8 +49,8 @@ internal sealed class BackupJournal(string dataFolder)
     public const string FileName = "backup-journal";
 
     /// <summary>
-    /// How many of each node's newest segments the journal names. Also how many of its last entries stay when a listing
-    /// lacks their files, which may have been written after the listing began.
+    /// How many of each node's newest segments have entries. <see cref="Update"/> also keeps this many of the last
+    /// entries even if a listing lacks their files, which may have been written after the listing began.
     /// </summary>
     public const int RecentFiles = 1000;
 
@@ -69,11 +72,12 @@ internal sealed class BackupJournal(string dataFolder)
     private OrderedDictionary<string, Entry> _entries = [];
 
     // For each node's prefix, the revision of its newest segment that is not Own. That entry covers the older ones.
-    private Dictionary<string, long> _leftAloneUpTo = [];
+    private Dictionary<string, long> _coveredUpTo = [];
 
-    // How many entries were added since old segments were last dropped from memory, and how many dropped entries the
-    // file still has. The first count triggers the next drop, and the second a rewrite of the file.
+    // How many entries were added since DropOldSegments last ran.
     private int _addedSinceDrop;
+
+    // How many entries were dropped from memory, and are still in the file. It is rewritten when they are too many.
     private int _staleInFile;
     private bool _isLoaded;
     private bool _isNew;
@@ -116,8 +120,9 @@ internal sealed class BackupJournal(string dataFolder)
                 return entry.Origin;
             }
 
-            var isLeftAlone = file.IsSegment && file.Revision <= _leftAloneUpTo.GetValueOrDefault(file.Prefix, -1);
-            return isLeftAlone ? FileOrigin.Unproven : null;
+            var isCovered =
+                file.IsSegment && _coveredUpTo.TryGetValue(file.Prefix, out var upTo) && file.Revision <= upTo;
+            return isCovered ? FileOrigin.Unproven : null;
         }
     }
 
@@ -166,13 +171,17 @@ internal sealed class BackupJournal(string dataFolder)
                 return null;
             }
 
-            // Take the earliest time of the full backup and all files that build on it. That is usually the full
-            // backup's own, but not if the clock was set back after it.
+            // A listing selects files by the times in their names. So start at the earliest time of the full backup and
+            // the files that build on it. If the clock was set back, that may be before the full backup's own time.
             var full = own[fullAt];
             var oldest = own.Where((file, at) => file.IsSegment ? file.Revision > full.Revision : at >= fullAt)
                 .Min(file => file.CreatedAt);
             var newest = own.Max(ArchivedFile.Order)!.CreatedAt;
-            return new(full.Prefix, (newestOnly ? newest : oldest) - _dateTolerance, newest - _dateTolerance);
+            return new ListingStart(
+                full.Prefix,
+                own: (newestOnly ? newest : oldest) - _dateTolerance,
+                others: newest - _dateTolerance
+            );
         }
     }
 
@@ -203,26 +212,29 @@ internal sealed class BackupJournal(string dataFolder)
         lock (_gate)
         {
             Load();
-            var leftAloneBefore = _leftAloneUpTo.Count;
+            var coveredNodesBefore = _coveredUpTo.Count;
             var recentFrom = _entries.Count - RecentFiles;
 
-            // Forget the files that are gone, except for recent entries. But forget a segment that covers older ones at
-            // once. Otherwise its entry would also cover the segments of the next history in this store.
+            // 1. Forget the files that are gone, unless their entries are recent. An entry that covers older segments
+            // goes at once, or it would also cover those of the next cluster that uses this store.
             Retain((entry, at) => !isGone(entry.File.Name) || (at >= recentFrom && !entry.CoversOlderSegments));
+
+            // 2. Record the new origins.
             foreach (var (file, origin) in changes)
             {
                 _entries[file.Name] = new Entry(file, origin, Length: null);
             }
 
-            // OriginOf prefers a segment's own entry to a newer segment that covers it. So if a segment has just lost
-            // the origin Own, the older entries of its node must lose it too.
-            FindSegmentsLeftAlone();
+            // 3. If the segment at revision 500 has just become Unproven, the node's entry for 490 must follow.
+            // Otherwise OriginOf would still find that entry, and return Own.
+            FindCoveredSegments();
             foreach (var (name, entry) in _entries.Where(each => IsCoveredByChange(each.Value)).ToList())
             {
                 _entries[name] = entry with { Origin = FileOrigin.Unproven };
             }
 
-            if (changes.Count > 0 || _leftAloneUpTo.Count != leftAloneBefore || IsNew)
+            // 4. Save any change of an origin at once. Entries that were merely forgotten can wait.
+            if (changes.Count > 0 || _coveredUpTo.Count != coveredNodesBefore || IsNew)
             {
                 _isNew = false;
                 Rewrite();
@@ -273,7 +285,7 @@ internal sealed class BackupJournal(string dataFolder)
 
         var leftOut = File.Exists(_path) ? JournalLines.Read(_path, RecentFiles, Parse) : 0;
         _staleInFile += leftOut;
-        FindSegmentsLeftAlone();
+        FindCoveredSegments();
         _isLoaded = true;
     }
 
@@ -303,13 +315,7 @@ internal sealed class BackupJournal(string dataFolder)
         // this entry, and must still find it.
         if (_addedSinceDrop >= RecentFiles)
         {
-            _addedSinceDrop = 0;
-            var old = _entries
-                .Values.Where(each => each.File.IsSegment && each.Length != Unconfirmed)
-                .GroupBy(each => (each.File.Prefix, each.Origin), each => each.File)
-                .SelectMany(files => files.OrderDescending(ArchivedFile.Order).Skip(RecentFiles))
-                .ToHashSet(ReferenceEqualityComparer.Instance);
-            Retain((each, _) => !old.Contains(each.File));
+            DropOldSegments();
         }
 
         var before = _entries.Count;
@@ -317,6 +323,19 @@ internal sealed class BackupJournal(string dataFolder)
         _addedSinceDrop += _entries.Count - before;
     }
 
+    /// <summary>Keeps only the newest segments of each node and origin, and all unconfirmed uploads.</summary>
+    private void DropOldSegments()
+    {
+        _addedSinceDrop = 0;
+        var old = _entries
+            .Values.Where(each => each.File.IsSegment && each.Length != Unconfirmed)
+            .GroupBy(each => (each.File.Prefix, each.Origin), each => each.File)
+            .SelectMany(files => files.OrderDescending(ArchivedFile.Order).Skip(RecentFiles))
+            .ToHashSet(ReferenceEqualityComparer.Instance);
+        Retain((each, _) => !old.Contains(each.File));
+    }
+
+    /// <summary>Drops entries from memory. <paramref name="stays"/> gets each entry with its index.</summary>
     private void Retain(Func<Entry, int, bool> stays)
     {
         var before = _entries.Count;
@@ -324,8 +343,8 @@ internal sealed class BackupJournal(string dataFolder)
         _staleInFile += before - _entries.Count;
     }
 
-    private void FindSegmentsLeftAlone() =>
-        _leftAloneUpTo = _entries
+    private void FindCoveredSegments() =>
+        _coveredUpTo = _entries
             .Values.Where(entry => entry.CoversOlderSegments)
             .GroupBy(entry => entry.File.Prefix)
             .ToDictionary(node => node.Key, node => node.Max(entry => entry.File.Revision));

@@ -2,9 +2,13 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>Decides which old backup files a node removes after it has made a full backup.</summary>
 /// <remarks>
-/// The node retains its newest <c>Keep</c> full backups, and all later files. In a plain folder it removes only its own
-/// files. In an archive, which belongs to the whole cluster, it also removes the old files of other nodes, because a
-/// node that has left can't do that itself. A file's <c>Prefix</c> identifies the node that wrote it.
+/// For example, <c>Keep</c> is 2, and the node has full backups at the revisions 100, 200 and 300. The one at 200 is
+/// the oldest that is retained, and all files before it expire.
+/// <para>
+/// In a plain folder a node removes only its own files. In an archive, which belongs to the whole cluster, it also
+/// removes the old files of other nodes, because a node that has left can't do that itself. A file's <c>Prefix</c>
+/// identifies the node that wrote it.
+/// </para>
 /// </remarks>
 internal static class BackupRetention
 {
@@ -23,8 +27,9 @@ internal static class BackupRetention
             return null;
         }
 
-        // Another node that is still active keeps its newest full backup and all later files. Otherwise it would
-        // replace that backup at once, and then remove this node's.
+        // Another node is active if it has written a file within the last interval. It keeps its newest full backup and
+        // all later files. Otherwise it would make a new one at once, and the two nodes would keep removing each
+        // other's.
         var newestFullOfActiveNodes = files
             .Where(file => file.Prefix != made.Prefix)
             .GroupBy(file => file.Prefix)
@@ -50,6 +55,7 @@ internal static class BackupRetention
     {
         // A node also makes unscheduled full backups, after a gap or for new keys. In an archive those must not shorten
         // the time that can be restored. With a daily full backup and a Keep of 7, the oldest is at least 6 days old.
+        // SkipLast sets the newest Keep - 1 aside. The next older one that has this age is retained too.
         var minAgeSeconds = SecondsBetweenFull(schedule) * (schedule.Keep - 1);
         return files
             .TakeWhile(file => file.Name != made.Name)
@@ -72,6 +78,7 @@ internal static class BackupRetention
         BackupSchedule schedule
     )
     {
+        // Walk back from the new backup, and count each one that is a whole interval older than the last counted.
         var (oldest, count) = (made, 1);
         foreach (var full in files.TakeWhile(file => file.Name != made.Name).Where(file => file.IsFull).Reverse())
         {

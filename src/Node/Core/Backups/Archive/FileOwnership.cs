@@ -10,28 +10,20 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// of its own history.
 /// </summary>
 /// <remarks>
-/// A name is no proof. A cluster that starts again on empty disks, or on old copies of its disks, writes files with the
-/// same kind of names as before, and the earlier files may be all that is left of the earlier writes. The evidence is:
-/// <list type="bullet">
-/// <item>
-/// The journal in the node's data folder. It gives a file one of three origins: <c>Own</c>, <c>Unproven</c> (left
-/// alone), or <c>Foreign</c> (certainly of another history). A file with this node's name must be <c>Own</c>.
-/// </item>
-/// <item>
-/// The history id, a random number that a new cluster draws. Another node's file must have it, and is not recorded in
-/// the journal then. This node only ever removes such files.
-/// </item>
-/// <item>
-/// The marker, an empty file whose name has the history id. It reserves an exclusive store (an archive, or an encrypted
-/// folder) for one cluster, and stands in for the ids in headers that the node can't read.
-/// </item>
-/// </list>
-/// If another history has files in an exclusive store, the node refuses to write there. A plain folder is shared.
+/// A history is one sequence of writes, and a file's name does not prove which one it has. For example, a node makes
+/// backups at the revisions 100 and 200. Then the cluster's disks are replaced by copies from revision 150, and it
+/// writes other revisions from there: the history has forked. The two backups may be all that is left of the lost
+/// writes, so the node must neither remove them nor build on them.
 /// <para>
-/// For example, a node has made backups at the revisions 100 and 200. Then the cluster's disks are replaced by copies
-/// from revision 150, and it writes other revisions from there: the history has forked. The file of 200 has the right
-/// name and history id, but is ahead of the cluster, so it becomes <c>Foreign</c>. The lost side still needs the file
-/// of 100, so that one becomes <c>Unproven</c>. In a plain folder, the node then starts again with a full backup.
+/// The node's journal records a verdict for each file, its origin. <c>Own</c> means that the node wrote it in its
+/// present history. The backup at 200 is ahead of the cluster, which proves it <c>Foreign</c>. The one at 100 becomes
+/// <c>Unproven</c>, and is left alone too. Other nodes' files get no origin as long as they have the cluster's history
+/// id, a random number that each new cluster draws.
+/// </para>
+/// <para>
+/// An exclusive store (an archive, or an encrypted folder) is reserved for one cluster by a marker: an empty file whose
+/// name has the history id. The marker stands in for the ids in headers that the node can't read. If such a store has
+/// foreign files, the node refuses to write there. In a plain folder it starts again with a full backup.
 /// </para>
 /// </remarks>
 /// <param name="source">Has the node's name and its revision.</param>
@@ -96,13 +88,16 @@ internal sealed partial class FileOwnership(
         var otherMarkers = markers.FindAll(marker => marker != ownMarker);
         if (!listing.IsWhole)
         {
-            // Recent files are enough to notice another history, but the decisions below concern all files.
-            if (mustWriteMarker || _isRefused || otherMarkers.Count > 0 || files.Exists(MayBeOfOtherHistory))
+            // Only the recent files were listed. At any sign of another history, the steps below need all files.
+            var needsAllFiles =
+                mustWriteMarker || _isRefused || otherMarkers.Count > 0 || files.Exists(MayBeOfOtherHistory);
+            if (needsAllFiles)
             {
                 return null;
             }
 
-            journal.Update(new Dictionary<ArchivedFile, FileOrigin>(), listing.Lacks);
+            // No origin changes, so the journal only forgets the files that are gone.
+            journal.Update(changes: new Dictionary<ArchivedFile, FileOrigin>(), isGone: listing.Lacks);
             return files.FindAll(IsOfThisHistory);
         }
 
@@ -170,8 +165,8 @@ internal sealed partial class FileOwnership(
     private bool IsAhead(ArchivedFile file) => file.Revision > source.Revision;
 
     /// <summary>
-    /// Whether a file had its revision before this cluster did. Both times are from the log, in which time never runs
-    /// backwards, so a wrong clock can't make a file of this history seem earlier.
+    /// Whether a file had its revision before this cluster did, as when the file has revision 200 at 10:00, and the
+    /// cluster made 200 at 11:00. Both times are from the log, so a node's wrong clock can't cause that.
     /// </summary>
     private bool PredatesItsRevision(ArchivedFile file) =>
         file.HistoryTime is { } time && time < source.TimeOfRevision(file.Revision);

@@ -5,12 +5,14 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 
 /// <summary>Lists the backups of a <see cref="FolderStore"/>, each with its history.</summary>
 /// <remarks>
-/// A history is one epoch of one cluster, and a file's name does not fully identify it. For a file in a subfolder, the
-/// subfolder's name does. For a loose file, which lies directly in the folder, only its header does.
+/// A history is one epoch of one cluster, and a file's name does not fully identify it. A file in a subfolder has the
+/// history that the subfolder is named after. A loose file lies directly in the folder, and only its header names its
+/// history.
 /// <para>
-/// Loose segments (the small files between backups) may number a million, too many to open. So they are grouped into
-/// runs: one node's segments between two of its backups. A new cluster begins with a full backup, so a run is of one
-/// history, and only its first and last segment are examined. Those segments and all loose backups are the samples. A
+/// Loose segments (the small files between backups) may number a million, too many to open. So the listing examines
+/// only samples, and infers the rest. For example, a node has written backup B1, the segments S1 to S900, and backup
+/// B2. S1 to S900 are a run: one node's segments between two of its backups. A run is of one history, because a new
+/// cluster begins with a full backup. The samples are B1, B2, S1 and S900, and S2 to S899 get the history of S1. A
 /// file's <c>Prefix</c> identifies its node.
 /// </para>
 /// </remarks>
@@ -66,32 +68,19 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
 
     /// <summary>Finds the histories of the loose backups, and of the segments that stand for their runs.</summary>
     /// <remarks>
-    /// For example, node A's full backups are all of the history H, so step 1 gives H to all its files. Node B has only
-    /// one file, whose header is damaged. Step 2 lists it under H too, if its name fits. Step 3 matters only if two
-    /// clusters have both had the name H.
+    /// Returns the samples twice: as they were listed, and with their histories. A sample whose header is unreadable
+    /// may be in the second list once for each history that fits its name, or not at all.
     /// </remarks>
     private (List<ArchivedFile> Samples, List<ArchivedFile> Identified) IdentifyLooseFiles()
     {
         var samples = LooseFiles(BackupFormat.Suffix).ToList();
-        _backupTimes = samples
-            .GroupBy(file => file.Prefix, file => file.CreatedAt)
-            .ToDictionary(node => node.Key, node => node.Order().ToList());
-        _runs.Clear();
-        foreach (var segment in LooseFiles(BackupFormat.SegmentSuffix))
-        {
-            var (first, last) = _runs.GetValueOrDefault(RunOf(segment), (segment, segment));
-            _runs[RunOf(segment)] = (
-                segment.CreatedAt < first.CreatedAt ? segment : first,
-                segment.CreatedAt > last.CreatedAt ? segment : last
-            );
-        }
-
+        FindRuns(backups: samples);
         samples.AddRange(_runs.Values.SelectMany(run => new[] { run.First, run.Last }).Distinct());
 
         // 1. Read the histories from the headers, node by node. The names of one node's files share a prefix.
         var identified = samples.GroupBy(file => file.Prefix).SelectMany(WithHistories).ToList();
 
-        // 2. Guess the histories that are still unknown.
+        // 2. Give each sample with an unreadable header the known histories that fit its name.
         var subfolders = HistoryFolders().Where(each => FilesIn(each, each.Name, extension: "").Any());
         var withHistories = GiveUnreadableFilesHistories(identified, subfolders.Select(each => each.Name));
 
@@ -104,6 +93,23 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
         return (samples, [.. withIds]);
     }
 
+    /// <summary>Divides the loose segments into runs, and remembers the first and the last of each.</summary>
+    private void FindRuns(List<ArchivedFile> backups)
+    {
+        _backupTimes = backups
+            .GroupBy(file => file.Prefix, file => file.CreatedAt)
+            .ToDictionary(node => node.Key, node => node.Order().ToList());
+        _runs.Clear();
+        foreach (var segment in LooseFiles(BackupFormat.SegmentSuffix))
+        {
+            var (first, last) = _runs.GetValueOrDefault(RunOf(segment), (segment, segment));
+            _runs[RunOf(segment)] = (
+                segment.CreatedAt < first.CreatedAt ? segment : first,
+                segment.CreatedAt > last.CreatedAt ? segment : last
+            );
+        }
+    }
+
     /// <summary>Whether a node's file continues an earlier one, directly or through the others of their run.</summary>
     private bool BuildsOn(ArchivedFile later, ArchivedFile earlier) =>
         later.Since <= earlier.Revision || (later.IsSegment && earlier.IsSegment && RunOf(later) == RunOf(earlier));
@@ -111,6 +117,7 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
     /// <summary>Identifies a segment's run by its node, and by how many of that node's backups precede it.</summary>
     private (string Prefix, int Number) RunOf(ArchivedFile segment)
     {
+        // Without a match, BinarySearch returns the complement of the number of earlier times. So -1 means none.
         var found = _backupTimes.GetValueOrDefault(segment.Prefix)?.BinarySearch(segment.CreatedAt) ?? -1;
         return (segment.Prefix, found < 0 ? ~found : found + 1);
     }
@@ -141,8 +148,9 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
     }
 
     /// <summary>
-    /// Lists the loose files with an extension. Encrypted ones are left out if no keys were given, or if the folder is
-    /// itself that of a history.
+    /// Lists the loose files with an extension. Encrypted ones are left out without keys, because their headers can't
+    /// be read. They are also left out if the user has named a history's subfolder, whose name says what they belong
+    /// to.
     /// </summary>
     private IEnumerable<ArchivedFile> LooseFiles(string extension)
     {

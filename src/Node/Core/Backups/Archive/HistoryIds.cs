@@ -29,7 +29,11 @@ internal static class HistoryIds
     /// <summary>Gives each file the history id of the cluster that wrote it.</summary>
     /// <param name="files">Files of one history's name. The headers of the full backups have been read.</param>
     /// <param name="readId">Reads a file's history id; null if its header is unreadable.</param>
-    /// <param name="buildsOn">Whether a node's file continues an earlier one.</param>
+    /// <param name="buildsOn">Whether the first file continues the second, an earlier one of the same node.</param>
+    /// <remarks>
+    /// For example, a new cluster makes its first full backup before it has drawn an id, and then an increment with the
+    /// id X. The increment builds on the full backup, so that gets X too.
+    /// </remarks>
     public static IEnumerable<ArchivedFile> Assign(
         List<ArchivedFile> files,
         Func<ArchivedFile, string?> readId,
@@ -54,8 +58,8 @@ internal static class HistoryIds
             var id = file.HistoryId ?? readId(file);
             if (NeedsIdOfLaterFile(file, id))
             {
-                // It takes the id of its node's next file, if that builds on it. Otherwise a file without any revision
-                // goes with the next file of any node, and other files go with none.
+                // Take the id of the node's next file, if that builds on this one. Failing that, a file at revision 0
+                // has no writes and fits any cluster, so it takes the id of the next file of any node.
                 var nextOfAnyNode = file.Revision == 0 ? assigned.LastOrDefault() : null;
                 var laterFile =
                     nextOfNode.TryGetValue(file.Prefix, out var next) && buildsOn(next, file) ? next : nextOfAnyNode;

@@ -24,13 +24,13 @@ internal static class JournalLines
     /// <param name="path">The journal.</param>
     /// <param name="keep">How many of the newest segments of each node and origin are passed on.</param>
     /// <param name="read">
-    /// Gets a line. A segment with a <c>Length</c> line is never left out, because only that line can show that its
-    /// upload is incomplete.
+    /// Gets each line that stays. A segment with a <c>Length</c> line always stays, because only that line can show
+    /// that its upload is incomplete.
     /// </param>
     public static int Read(string path, int keep, Action<string> read)
     {
-        // The first pass collects the names that have a Length line. Of the other segments, it keeps the newest in a
-        // min-heap for each origin and node, so the top of a heap is the oldest one that stays.
+        // First pass: collect the names that have a Length line, which all stay. Of the other segments, keep the newest
+        // in a min-heap for each group (origin and node). The top of a heap is then the oldest one that stays.
         var withLength = new HashSet<string>().GetAlternateLookup<ReadOnlySpan<char>>();
         var newest = new Dictionary<string, PriorityQueue<OrderKey, OrderKey>>().GetAlternateLookup<
             ReadOnlySpan<char>
@@ -45,8 +45,8 @@ internal static class JournalLines
                 }
                 else if (OrderKeyOfSegment(line, out var group) is { } key && !withLength.Contains(NameIn(line)))
                 {
-                    // An upload writes two entries, before and after it. The second follows a Length line, and so does
-                    // not count again.
+                    // An upload writes its entry twice, before and after it. Only the first ORIGIN line gets here,
+                    // because the name is in withLength by the second.
                     var heap = newest.TryGetValue(group, out var found) ? found : newest[group] = new();
                     heap.Enqueue(key, key);
                     if (heap.Count > keep)
@@ -57,6 +57,7 @@ internal static class JournalLines
             }
         );
 
+        // Second pass: leave out the segments that are older than the top of their group's heap.
         var leftOut = 0;
         ForEachLine(
             path,

@@ -60,13 +60,17 @@ internal sealed partial class NodeArchive(
 
     private readonly BackupOwner _owner = source.Owner;
 
-    // The uploads that have run since the last listing began, by name, with whether they have ended. The listing may
-    // show a part of such a file, so it ignores them, and the ledger remembers them itself.
-    private readonly ConcurrentDictionary<string, bool> _uploads = [];
+    // Has the name of each upload that has run since the last listing began. The listing may show such a file
+    // incomplete, so it ignores these names. The ledger learns of them from SaveAsync instead.
+    private readonly ConcurrentDictionary<string, bool> _hasUploadEnded = [];
+
+    // Makes the end of an upload and the start of a listing exclude each other.
     private readonly Lock _uploadsGate = new();
 
     // The uploads that have failed since the last listing.
     private int _failedUploads;
+
+    // Whether the ledger knows what new files build on: after the first listing, or once the newest file is found.
     private volatile bool _wasListed;
 
     // How many bytes the last backup wrote, even if it failed. The next one estimates its length from that.
@@ -81,7 +85,7 @@ internal sealed partial class NodeArchive(
     /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
     public bool IsWritable => _wasListed && !ownership.IsRefused && _failedUploads < MaxFailedUploads;
 
-    /// <summary>How many files the last regular listing had.</summary>
+    /// <summary>How many files the last listing had, not counting one with <c>listsAll</c>.</summary>
     public int ListedFiles { get; private set; }
 
     /// <summary>Whether the store still lacks the marker file that reserves it for this cluster.</summary>
@@ -122,13 +126,15 @@ internal sealed partial class NodeArchive(
             var newest = journal.IsNew ? await NewestOfAnyNodeAsync(token) : await NewestOwnAsync(token);
             if (newest is not null)
             {
-                // Segments start as soon as the newest files are checked, because the listing below may take minutes.
+                // The first listing may take minutes. Meanwhile, let segments build on the newest file.
                 Ledger.ResumeAt(newest.Revision);
                 _wasListed = true;
             }
         }
 
         var archivedBefore = Ledger.ArchivedRevision;
+
+        // Try the recent files first (a null start means all). If they leave any doubt, list all files after all.
         var start = listsAll || !schedule.IsArchive ? null : journal.RecentListing(newestOnly: false);
         var (listing, files) = await ListAsync(start, token);
         if (files is null)
@@ -136,10 +142,11 @@ internal sealed partial class NodeArchive(
             (listing, files) = await ListAsync(start: null, token);
         }
 
-        // Of the node's segments, "files" has only the newest. If ownership has rejected that one, the older ones are
-        // rejected with it, so their revisions don't count.
+        // Of the node's segments, "files" has only the newest. If even that is missing, ownership has rejected it, and
+        // the older ones with it. Their revisions then don't count as saved.
         var own = files!.FindAll(file => file.Prefix == _owner.Prefix);
-        Ledger.EndListing(own, own.Exists(file => file.IsSegment) ? listing.OwnSegments : new([]));
+        var segmentRevisions = own.Exists(file => file.IsSegment) ? listing.OwnSegments : new RevisionSpans([]);
+        Ledger.EndListing(own, segmentRevisions);
         ListedFiles = listsAll ? ListedFiles : listing.Count;
         _failedUploads = 0;
         _wasListed = true;
@@ -180,7 +187,7 @@ internal sealed partial class NodeArchive(
         var name = PreparedBackup.NameOf(backup.Header, isEncrypted: recipients is not null);
         var address = store.AddressOf(_owner.History, name);
         var file = ArchivedFile.Parse(address, _owner.History, bytes: 0)!;
-        _uploads[name] = false;
+        _hasUploadEnded[name] = false;
         try
         {
             journal.Claim(file);
@@ -196,7 +203,7 @@ internal sealed partial class NodeArchive(
             lock (_uploadsGate)
             {
                 Ledger.Add(file, backup.Header.Index);
-                _uploads[name] = true;
+                _hasUploadEnded[name] = true;
             }
 
             return file;
@@ -204,7 +211,7 @@ internal sealed partial class NodeArchive(
         catch
         {
             Interlocked.Increment(ref _failedUploads);
-            _uploads[name] = true;
+            _hasUploadEnded[name] = true;
             throw;
         }
         finally
@@ -235,7 +242,7 @@ internal sealed partial class NodeArchive(
     /// </summary>
     private bool IsAbandoned(ArchivedFile unfinished) =>
         unfinished.Prefix == _owner.Prefix
-            ? _uploads.GetValueOrDefault(unfinished.Name, defaultValue: true)
+            ? _hasUploadEnded.GetValueOrDefault(unfinished.Name, defaultValue: true)
             : schedule.IsArchive
                 && unfinished.MayBeOf(_owner.History)
                 && time.GetUtcNow() - unfinished.CreatedAt > _maxUploadTime;
@@ -265,6 +272,7 @@ internal sealed partial class NodeArchive(
         foreach (var start in ListingStart.Widening(time.GetUtcNow(), _firstLookBack))
         {
             var files = (await ListFilesAsync(start, token)).Files();
+            // No old file was left out, so the store is small.
             if (!start.HasSkipped)
             {
                 return null;
@@ -305,16 +313,16 @@ internal sealed partial class NodeArchive(
         lock (_uploadsGate)
         {
             Ledger.BeginListing();
-            foreach (var (name, _) in _uploads.Where(upload => upload.Value))
+            foreach (var (name, _) in _hasUploadEnded.Where(upload => upload.Value))
             {
-                _uploads.TryRemove(name, out _);
+                _hasUploadEnded.TryRemove(name, out _);
             }
         }
 
         var listing = new NodeListing(_owner.Prefix, journal, start);
         await foreach (var file in store.ListAsync(_owner.History, start, token))
         {
-            if (!file.IsUnreadable && !(file.Prefix == _owner.Prefix && _uploads.ContainsKey(file.Name)))
+            if (!file.IsUnreadable && !(file.Prefix == _owner.Prefix && _hasUploadEnded.ContainsKey(file.Name)))
             {
                 listing.Add(file);
             }

@@ -25,9 +25,15 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
 
     /// <summary>
-    /// Lists the backups page by page. With a <paramref name="start"/>, it jumps over old files: if a page ends among
-    /// the old files of a node, the next request uses S3's <c>start-after</c> to continue at that node's recent ones.
+    /// Lists the backups page by page. With a <paramref name="start"/>, it jumps over old files. For example, a page
+    /// ends among node A's files of March, and only those since June are wanted. The next request then has S3's
+    /// <c>start-after</c>, with A's prefix and the first of June.
     /// </summary>
+    /// <remarks>
+    /// Some servers ignore <c>start-after</c>, and begin again with their first key. The listing then stops jumping,
+    /// and drops the repeated keys. Such a server may not sort, so comparing names can't find those. Instead, keys are
+    /// dropped until the last one before the jump comes again, but never more than were fetched.
+    /// </remarks>
     public async IAsyncEnumerable<ArchivedFile> ListAsync(
         string? history,
         ListingStart? start,
@@ -56,16 +62,15 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             var objects = page.S3Objects ?? [];
             foreach (var each in objects)
             {
-                // A key from before the jump's target shows that the server ignores start-after, and has begun again
-                // with its first key. Stop jumping, and drop the keys that it repeats. They can't be recognised by
-                // comparing names, because such a server may not sort. So drop keys until jumpedFrom comes again, but
-                // no more than were fetched.
-                if (mayJump && string.CompareOrdinal(each.Key, jumpedTo) <= 0)
+                var hasIgnoredJump = mayJump && string.CompareOrdinal(each.Key, jumpedTo) <= 0;
+                if (hasIgnoredJump)
                 {
                     (mayJump, repeatsLeft) = (false, fetched);
                 }
 
-                var isWanted = repeatsLeft == 0 && (start is { KeepsFetched: true } || !IsSkipped(each.Key));
+                // KeepsFetched means that the caller also wants the old files that a page has anyway.
+                var isRepeated = repeatsLeft > 0;
+                var isWanted = !isRepeated && (start is { KeepsFetched: true } || !IsTooOld(each.Key));
                 repeatsLeft = each.Key == jumpedFrom ? 0 : Math.Max(0, repeatsLeft - 1);
                 fetched++;
                 if (isWanted && Parse(each.Key, each.Size) is { } file)
@@ -78,13 +83,14 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
                 }
             }
 
+            // Ask for the next page, or jump. Without either, the listing is complete.
             request.StartAfter = null;
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
             if (
                 mayJump
                 && request.ContinuationToken is not null
                 && objects is [.., var last]
-                && IsSkipped(last.Key)
+                && IsTooOld(last.Key)
                 && Parse(last.Key, last.Size) is { } old
             )
             {
@@ -97,7 +103,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 
         start?.HasSkipped = mayJump && jumpedTo.Length > 0;
 
-        bool IsSkipped(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
+        bool IsTooOld(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }
 
     public async Task<long> WriteAsync(
@@ -192,6 +198,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 
     private S3Url ObjectAt(string address) => url with { Key = url.KeyPrefix + address[(Location.Length + 1)..] };
 
+    /// <summary>The URL of the archive that has a key of the form PREFIX/HISTORY/NAME; otherwise null.</summary>
     private S3Url? ArchiveOf(string key) =>
         key.Split('/') is [.. var prefix, var history, var name]
         && ArchivedFile.IsHistoryName(history)
