@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <content>
-/// Proposes the end of expired leases. They normally end in batches. A batch that the disk has no space for is halved,
-/// and a single lease that still does not fit is postponed: a second loop removes its rows in steps. A
+/// Proposes the end of expired leases, on the leader. Ending a lease deletes its rows, which needs disk space, because
+/// the history keeps them. Leases normally end in batches. A batch that the disk has no space for is halved, and a
+/// single lease that still does not fit is postponed: a second loop removes its rows in steps. A
 /// <see cref="Tenure"/> holds the lease state for one Raft term in which this node leads, and <c>_gate</c> guards it.
 /// <c>Budget</c> is the memory for the keys that one entry removes, and <c>Pause</c> the delay before a retry.
 /// </content>
@@ -39,16 +40,14 @@ public sealed partial class LeaseService
         {
             var steps = new LargeLeases(_consensus, _store, Budget);
 
-            // maxCost limits the disk bytes of one step. It is unlimited until a rejection names the disk's limit. For
-            // example, if the disk allows 80 MB, the next attempt removes the rows in steps of 40 MB.
+            // The disk bytes that one step may cost. There is no limit until a rejection names one.
             var maxCost = long.MaxValue;
             while (IsEnding(tenure, lease))
             {
                 var response = await TryEndAsync(tenure, [lease], steps, maxCost);
                 if (response is Proposal.NoSpace { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
                 {
-                    // The rejection says how much one entry may cost on the disk. Use half of that, because each step
-                    // leaves less space.
+                    // If the disk allows 80 MB for an entry, try steps of 40 MB, because each step leaves less space.
                     maxCost = allowedCost / 2;
                 }
                 else if (response is not Proposal.Done)

@@ -106,7 +106,8 @@ internal static class DefinitionChange
                 );
             }
 
-            // Older rows show a new column's default if that is a constant, and keep it when the default changes.
+            // Decide what the rows that lack the column show in it. For a new column that is normally its constant
+            // default. An existing column keeps its value, converted to the new type, even if its default changes.
             var earlier = old is null ? ChangedDefaults.ValueInOlderRows(before, specified) : old.ValueInOlderRows;
             var column = specified with { ValueInOlderRows = earlier is null ? null : specified.Type.Convert(earlier) };
             if (WhyRowsMayNotFit(old, column) is { } doubt)
@@ -136,6 +137,10 @@ internal static class DefinitionChange
         where !checks.Exists(check => check.After.Name == column.Name)
         select new ColumnCheck(Before: null, column, Error: null);
 
+    /// <summary>
+    /// The error to report if a row does not fit a changed column; null if all rows certainly fit. <c>before</c> is
+    /// null for a new column.
+    /// </summary>
     private static string? WhyRowsMayNotFit(Column? before, Column after) =>
         before switch
         {

@@ -85,6 +85,7 @@ internal sealed record SurvivingFolder(string Path)
     /// <exception cref="IOException">The log can't be read.</exception>
     public bool HasEtcdClients()
     {
+        // That transaction always has the same bytes, so the entries are searched without decoding them.
         var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
         return Rows!.HasEtcdClients
             || LogTool
@@ -104,8 +105,8 @@ internal sealed record SurvivingFolder(string Path)
             return Lineage.Contradicts(other.Lineage);
         }
 
-        // This folder has applied no write yet, and the other has. Within one history, this newer log would then
-        // contain the other's first write: an entry that is no later than the earliest write which the other knows.
+        // The other folder has applied a write, say at 10:00, and this one has applied none. If they are of one
+        // history, this newer log must still have an entry from 10:00 or earlier.
         return !LogTool
             .LogLocation.Find(Path, out _)!
             .Read()

@@ -47,8 +47,9 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         connection.Options.Encryption is { } method ? ServerSideEncryptionMethod.FindValue(method) : null;
 
     /// <summary>
-    /// The size of a part. S3 allows 10,000 parts, and some servers want them equal. So the expected bytes fit into
-    /// the first 5,000, and the size doubles with each further 1,000 only where the estimate was too low.
+    /// The size of a part. S3 allows 10,000 parts, and some servers want them equal. So the first 5,000 have one size,
+    /// which is enough for the expected bytes. If the estimate was too low, the next 1,000 parts are twice as large,
+    /// the 1,000 after them four times, and so on.
     /// </summary>
     /// <param name="expectedBytes">The estimate of the object's length.</param>
     /// <param name="earlierParts">How many parts come before this one.</param>
