@@ -97,8 +97,8 @@ public sealed class LocalReplica : IAsyncDisposable
             _sync.WakeUploads();
         }
 
-        // Earlier collects the writes that were made from one read of a row, so that Add can rebase the next on them.
-        // It is null for an insert.
+        // Remember each stored change with the row that the app had read (Earlier; null for an insert). Add needs that
+        // if the app writes again from the same read.
         static void RecordWritten(ReplicaChange change) => change.Earlier?.Add(change);
     }
 
@@ -144,7 +144,8 @@ public sealed class LocalReplica : IAsyncDisposable
     /// <returns>Whether any change remained to be stored after rebasing.</returns>
     private bool Add(List<ReplicaChange> changes)
     {
-        // A row that the app writes twice without reading it again is rebased on its own earlier write.
+        // A change has a base, the row as the app read it. If the app has written from that read before, rebasing puts
+        // those values into the base. Otherwise the second write would conflict with the first.
         var all = changes.ConvertAll(one => one.Earlier?.Rebase(one, _store.Rows.ShapeOf(one.Table)) ?? one);
         all.RemoveAll(static change => change.IsEmpty);
         var rows = all.Count <= Outbox.MaxRows ? ReplicaChange.ToJson(all) : null;

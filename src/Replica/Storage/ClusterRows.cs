@@ -23,10 +23,15 @@ internal sealed record ListingProgress(string History, long Revision, string Col
 /// rows; local edits are stored separately.
 /// </summary>
 /// <remarks>
-/// Rows arrive in two ways. A listing replaces all rows of a scope: <see cref="Stage"/> collects its pages in the table
-/// <c>staged</c>, <c>listings</c> records how far it is, and <see cref="EndListing"/> moves them to <c>rows</c>. From
-/// then on <see cref="ApplyChanges"/> stores the batches of the change feed. <c>scopes</c> has each scope's cursor
-/// (<c>next</c>) and columns. All methods that write run inside the caller's transaction.
+/// <code>
+/// scopes(name, tbl, prefix, next, columns)            each scope's cursor (next) and its table's columns
+/// rows(tbl, key, value, revision)                     the revision is 0 if a restore has made it meaningless
+/// staged(scope, key, value, revision)                 the pages of an unfinished listing
+/// listings(scope, history, revision, columns, token)  how far that listing is
+/// </code>
+/// Rows arrive in two ways. A listing replaces all rows of a scope: <see cref="Stage"/> collects its pages, and
+/// <see cref="EndListing"/> moves them to <c>rows</c>. From then on <see cref="ApplyChanges"/> stores the batches of
+/// the change feed. All methods that write run inside the caller's transaction.
 /// </remarks>
 /// <param name="file">The device's file.</param>
 /// <param name="scopes">The scopes that the app asks for now. The file may still have those of an earlier run.</param>
@@ -173,7 +178,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
             anyMismatch |= isMismatch;
         }
 
-        MoveTo(scope, next, shape.Text);
+        SetCursor(scope, next, shape.Text);
         return anyMismatch;
     }
 
@@ -262,7 +267,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         }
 
         ClearListing(scope);
-        MoveTo(scope, revision + 1, columns);
+        SetCursor(scope, revision + 1, columns);
     }
 
     private byte[]? Find(string table, string key) =>
@@ -271,7 +276,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     private void Remove(string table, string key) =>
         file.Run("DELETE FROM rows WHERE tbl = $1 AND key = $2", table, key);
 
-    private void MoveTo(Scope scope, long next, string columns)
+    private void SetCursor(Scope scope, long next, string columns)
     {
         file.Run("UPDATE scopes SET next = $2, columns = $3 WHERE name = $1", scope.Name, next, columns);
         Load();

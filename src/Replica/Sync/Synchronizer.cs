@@ -45,7 +45,7 @@ internal sealed class Synchronizer : IAsyncDisposable
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
 
-    // The last failure of each download, and then that of the uploads.
+    // The current failure of each download by its index, and at UploadErrorIndex that of the uploads; null for none.
     private readonly Exception?[] _errors;
 
     // For each download, the start time of its last successful catch-up.
@@ -64,7 +64,9 @@ internal sealed class Synchronizer : IAsyncDisposable
             ? Task.CompletedTask
             : Task.WhenAll([
                 Task.Run(() => RepeatAsync(UploadAndWaitAsync)),
-                .. _downloads.Select((_, scope) => Task.Run(() => RepeatAsync(end => FollowAsync(scope, end)))),
+                .. _downloads.Select(
+                    (_, scopeIndex) => Task.Run(() => RepeatAsync(end => FollowAsync(scopeIndex, end)))
+                ),
             ]);
     }
 
@@ -112,16 +114,16 @@ internal sealed class Synchronizer : IAsyncDisposable
         TrackErrorAsync(UploadErrorIndex, _uploader.PushAsync(cancellation), cancellation);
 
     private Task CatchUpAsync(CancellationToken cancellation) =>
-        Task.WhenAll(_downloads.Select((_, scope) => CatchUpAsync(scope, cancellation)));
+        Task.WhenAll(_downloads.Select((_, scopeIndex) => CatchUpAsync(scopeIndex, cancellation)));
 
-    private async Task CatchUpAsync(int scope, CancellationToken cancellation)
+    private async Task CatchUpAsync(int scopeIndex, CancellationToken cancellation)
     {
         var began = _time.GetUtcNow();
-        await TrackErrorAsync(scope, _downloads[scope].CatchUpAsync(cancellation), cancellation);
+        await TrackErrorAsync(scopeIndex, _downloads[scopeIndex].CatchUpAsync(cancellation), cancellation);
         await _store.WriteAsync(
             () =>
             {
-                _caughtUp[scope] = began;
+                _caughtUp[scopeIndex] = began;
                 // The device is only as fresh as its least recent scope.
                 if (Array.TrueForAll(_caughtUp, static time => time is not null))
                 {
@@ -145,14 +147,15 @@ internal sealed class Synchronizer : IAsyncDisposable
     /// Catches up, and then long-polls for changes. It returns when the next check with the leader is due, or the scope
     /// must catch up again, and is then repeated.
     /// </summary>
-    private async Task FollowAsync(int scope, CancellationToken end)
+    private async Task FollowAsync(int scopeIndex, CancellationToken end)
     {
-        await CatchUpAsync(scope, end);
+        await CatchUpAsync(scopeIndex, end);
         for (var began = _time.GetTimestamp(); _time.GetElapsedTime(began) < _checkEvery; )
         {
-            var canContinue = _downloads[scope].FollowAsync(_longPoll, end);
-            await TrackErrorAsync(scope, canContinue, end);
-            if (!await canContinue)
+            var poll = _downloads[scopeIndex].FollowAsync(_longPoll, end);
+            await TrackErrorAsync(scopeIndex, poll, end);
+            var canContinue = await poll;
+            if (!canContinue)
             {
                 return;
             }

@@ -7,12 +7,16 @@ using static RaftCluster.Node.Http.RouteVerb;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>Documents: editors of a Yjs document meet in a room on the leader, over WebSockets.</summary>
+/// <summary>
+/// Registers the feature of documents, which several users edit together with the library Yjs. Each editor connects by
+/// a WebSocket. The leader has one room for each open document, which stores the edits and relays them to the others.
+/// </summary>
 internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 {
     private static readonly Route _document = new(
         "/v1/documents/{table}/{name}",
-        // Open marks a request that may stay open. As Plain, the handshake counts against no limit on bytes.
+        // Open marks a request that may stay open for long. The kind Plain exempts the handshake from the token's
+        // limits on bytes, because the socket's messages are charged one by one.
         Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open)) with
         {
             Kind = RequestKind.Plain,
@@ -27,6 +31,8 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 
     private readonly CancellationTokenSource _stop = new();
     private Rooms _rooms = null!;
+
+    // The leader's background task that deletes rows which another site wrote to a removed document.
     private Task _removals = Task.CompletedTask;
 
     public IReadOnlyList<Route> Routes => [_document];

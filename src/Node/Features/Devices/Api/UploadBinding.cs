@@ -51,8 +51,10 @@ internal sealed class UploadBinding(
     // The tables whose columns the upload carries. A row refers to its table by the index in this list.
     private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
 
-    // The rows whose growth was counted.
+    // The rows for which an earlier write of this upload has been counted against the quota of stored bytes.
     private readonly HashSet<(int Table, string Key)> _reservedRows = [];
+
+    // The bytes that definitions and generated values have added so far, at most MaxAddedBytes.
     private long _addedBytes;
 
     /// <summary>The transaction to propose.</summary>
@@ -63,7 +65,8 @@ internal sealed class UploadBinding(
         foreach (var write in input.Writes)
         {
             var bound = new List<UploadRow>(write.Rows.Length);
-            if (BindWrite(write, bound) is var (kind, detail))
+            var rejection = BindWrite(write, bound);
+            if (rejection is var (kind, detail))
             {
                 // The rows bound so far give the index of the row that failed. A rejected write keeps its position,
                 // without rows.
@@ -82,8 +85,8 @@ internal sealed class UploadBinding(
             [.. rejected]
         );
 
-        // The transaction requires that each table's definition is unchanged, and with the revision 0, that a missing
-        // table is still missing. This node may be behind, and must not store a rejection for a table that exists.
+        // The transaction applies only if no definition has changed, and each missing table is still missing (revision
+        // 0). Otherwise a node that is behind could store "table absent" for a table that exists.
         var required = _lookedUpTables.Select(static table =>
             table.Value?.Requirement ?? new TableRequirement(table.Key, Revision: 0)
         );
@@ -314,7 +317,7 @@ internal sealed class UploadBinding(
         // that it accepts.
         var kinds = Enum.GetValues<JsonValueKind>().Where(column.Type.Accepts).Sum(static kind => 1 << (int)kind);
 
-        // Empty means that the value is required, or generated.
+        // The JSON for a row that omits the column. It is empty if the column is required, or its value is generated.
         var byDefault = column.Default switch
         {
             ColumnDefault.Constant constant => constant.Json,

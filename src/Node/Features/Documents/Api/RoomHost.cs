@@ -64,6 +64,11 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             WarnOfEffects(name, write);
         }
 
+        // A site that is still catching up with the others can't write some shared rows yet (TooManyOrigins). That ends
+        // by itself, although its problem code, NotHome, is otherwise permanent.
+        var isSiteCatchingUp =
+            decision.Proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TooManyOrigins } };
+
         // Editors reconnect after the close codes Restart and Later. A permanent rejection has the code Rejected plus
         // an HTTP status. IsForSpace tells the room that a fold may help: replacing the document's many rows with one
         // editor's complete state, which is usually smaller.
@@ -72,11 +77,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             null => null,
             { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(CloseReason.Restart, problem.Detail),
             { Code: ProblemCode.QuotaExceeded } => new(CloseReason.Later, problem.Detail) { IsForSpace = true },
-            _ when decision.Proposal
-                    is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TooManyOrigins } } => new(
-                CloseReason.Later,
-                problem.Detail
-            ),
+            _ when isSiteCatchingUp => new(CloseReason.Later, problem.Detail),
             { Code: ProblemCode.Fenced } => new(CloseReason.Rejected + 409, "a lock guards the document's rows"),
             _ => DocumentRequests.ClosingOf(problem),
         };

@@ -19,14 +19,19 @@ internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = n
 }
 
 /// <summary>
-/// One WebSocket connection to a room, an open Yjs document. It has three parts. The queue of outgoing messages is
-/// filled by the room (<c>Send</c>) and emptied by the socket's task (<see cref="TryTake"/>). The check of its token
-/// closes it when its access ends. And the properties with setters are the room's notes on it, under the room's lock.
+/// The leader's state for one editor: a WebSocket connection to a room, which is an open Yjs document.
 /// </summary>
 /// <remarks>
+/// It has three parts:
+/// <list type="bullet">
+/// <item>The outgoing queue, under <c>_lock</c>. The room calls <c>Send</c>, and the socket <c>TryTake</c>.</item>
+/// <item>The check of its token (<c>CheckToken</c>), which closes the editor when its access ends.</item>
+/// <item>What the room records about it, under the room's lock: the settable properties, the deferred save checks, and
+/// the count of bytes that are not stored yet.</item>
+/// </list>
 /// In Yjs's protocol, each side first sends "sync step 1", which says what it has, and the other responds with what it
-/// lacks. A save check is a message that the room echoes once all that the editor sent before is stored. <c>_lock</c>
-/// guards the outgoing queue. The room's lock guards the deferred save checks and the count of unstored bytes.
+/// lacks. An editor's complete state is its whole copy of the document. A save check is a message that the room echoes
+/// once all that the editor sent before is stored.
 /// </remarks>
 /// <param name="mayWrite">Whether its updates are accepted.</param>
 /// <param name="check">Returns why it is no longer authorized, or null.</param>
@@ -69,12 +74,12 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>Whether a message is arriving that began while its token was valid.</summary>
     private volatile bool _isReceiving;
 
-    /// <summary>Whether its JWT has expired during that message. It gets nothing more then.</summary>
+    /// <summary>Whether its token, a JWT, expired during that message. Nothing more is sent to it then.</summary>
     private volatile bool _hasExpired;
 
     public bool MayWrite => mayWrite;
 
-    /// <summary>Tells whether its token would still be valid for a write, if it had not just expired.</summary>
+    /// <summary>Returns true if the token has only just expired, and is otherwise still valid for writing.</summary>
     public Func<bool>? MayFinishMessage { get; init; }
 
     /// <summary>The owner whose share of the node's memory it uses.</summary>
@@ -101,7 +106,8 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     public bool IsListening { get; set; }
 
     /// <summary>
-    /// Why one of its updates did not fit (an overflow); otherwise null. While set, only its complete state is stored.
+    /// Why one of its updates was too large for a row or for the document (an overflow); otherwise null. While this is
+    /// set, the room drops its updates, and waits for its complete state, which includes them.
     /// </summary>
     public CloseReason? OverflowReason { get; set; }
 
@@ -118,7 +124,8 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     public bool IsStateRequested => RowsToFold > 0;
 
     /// <summary>
-    /// Whether its last complete state covered less than half of the rows. It is then asked only after an overflow.
+    /// Whether its last complete state could replace less than half of the rows. The room then prefers other editors
+    /// for folds, and requests this one's state only after an overflow.
     /// </summary>
     public bool IsUnfitToFold { get; set; }
 

@@ -176,26 +176,35 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         if (stored is not null && (input.Owner ?? stored.Token) == stored.Token)
         {
-            // The owner stays. But a request that names it explicitly sets IsStated, which forbids other read-only
-            // tokens to take events. That takes effect only if the caller may manage the subscription.
-            var mayManage =
-                SubscriptionChecks.AuthorizeUse(request.Caller, Name, input.Definition, stored, SubscriptionUse.Manage)
-                is null;
-            return input.Owner is null || stored.IsExclusive || !mayManage ? null : stored with { IsStated = true };
+            return MakeExclusiveIfNamed(request, stored);
         }
 
         var token = input.Owner ?? request.Caller?.Name;
-        // Dead letters count against the owner's quota, unless the caller is an administrator and owns it itself.
-        var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
-        // HasOwnIds and MadeWith select the newest form of events. An existing subscription keeps its stored values,
-        // because its receivers already know the older form.
+        // Dead letters count against the owner's quota, unless an administrator makes itself the owner.
+        var isOwnedByAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
+        // The owner's row also records the form of the events (HasOwnIds, MadeWith). A new subscription gets the newest
+        // form. An existing one keeps its own, because its receivers rely on that.
         var basis = stored ?? SubscriptionOwner.None with { HasOwnIds = true, MadeWith = EntryCodec.Format };
         return basis with
         {
             Token = token,
-            HasQuota = token is not null && !isAdmin,
+            HasQuota = token is not null && !isOwnedByAdmin,
             IsStated = input.Owner is not null,
         };
+    }
+
+    /// <summary>
+    /// Handles a request that keeps the owner. If it names that owner explicitly, the subscription becomes exclusive
+    /// (<c>IsStated</c>): other read-only tokens may no longer take its events.
+    /// </summary>
+    /// <returns>The owner to store; null if nothing changes, or the caller may not manage the subscription.</returns>
+    private SubscriptionOwner? MakeExclusiveIfNamed(RequestContext request, SubscriptionOwner stored)
+    {
+        var mayManage =
+            SubscriptionChecks.AuthorizeUse(request.Caller, Name, input.Definition, stored, SubscriptionUse.Manage)
+            is null;
+        var becomesExclusive = input.Owner is not null && !stored.IsExclusive && mayManage;
+        return becomesExclusive ? stored with { IsStated = true } : null;
     }
 
     private Problem? CheckNew(Caller? caller, IRowReader rows)

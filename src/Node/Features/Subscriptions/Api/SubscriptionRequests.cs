@@ -186,7 +186,7 @@ internal static class SubscriptionRequests
                 return await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
             }
 
-            // After a confirmation, the response reports a staleness of zero.
+            // IsFresh makes the response report a staleness of zero, which only a confirmed leader may claim.
             context.IsFresh = confirmsLeadership && result is not null;
             return result;
         }
@@ -271,8 +271,8 @@ internal static class SubscriptionRequests
         foreach (var letter in DeadLetters.Read(rows, name, from))
         {
             var isFull = items.Count == max || renderer.Bytes >= Subscription.BatchBytes;
-            // Render returns null if the event got no memory (DeniedBytes), or is no longer stored. The first ends the
-            // page, as a full page does. In the second case the letter is skipped.
+            // The page ends when it is full, or when Render returns null for lack of memory (DeniedBytes). Render also
+            // returns null if the letter's event is no longer stored, and that letter is skipped.
             if (!isFull && renderer.Render(letter) is { } json)
             {
                 items.Add((ids.Of(letter.ToPosition()), letter, json));

@@ -6,8 +6,9 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// The base of writes that change a subscription's row. The row's new revision invalidates any progress that the leader
-/// is about to save under the old one.
+/// The base of the writes that define, remove or restart a subscription, or replace its secret. Each changes the row
+/// with its definition. The leader saves progress only under the revision of that row which it has loaded, so a save
+/// that is still under way fails, and can't overwrite what the write has stored.
 /// </summary>
 /// <remarks>
 /// Every such transaction has three parts: a check that the row is unchanged, the operations that the derived class
@@ -74,7 +75,7 @@ internal abstract class SubscriptionWrite(string name) : Write
 
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
-        // Makes the leader serve the subscription immediately, rather than at its next poll.
+        // As a side effect, TryFind starts, reloads or ends the subscription now, rather than at the next poll.
         _ = request.Node.Get<SubscriptionManager>().TryFind(name, out _);
         // The first result belongs to the check that the row is unchanged, the second to the write of the row, and the
         // last to the final read.
@@ -127,7 +128,8 @@ internal abstract class SubscriptionWrite(string name) : Write
     {
         var start = new SubscriptionStart(from);
 
-        // Only the position starts over. The cluster's id, a pause and the numbering of claims carry on.
+        // Only the position starts over. The rest of the earlier progress stays: the id of the cluster that saved it,
+        // the reason of a pause, and the number of the last claim that a worker got.
         var progress = start.ToProgress(before?.Cluster ?? request.Node.History.ClusterId) with
         {
             Pause = before?.Pause,

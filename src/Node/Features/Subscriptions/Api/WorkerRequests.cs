@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -143,13 +144,8 @@ internal static class WorkerRequests
             // How many events the claim still holds afterwards.
             var open = 0;
 
-            // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
-            // all verdicts or none. The result is an event that the claim does not hold; null on success.
             var unclaimed = subscription.Ledger.Change(ledger =>
-                verdicts
-                    .Find(verdict => verdict.IsDone && subscription.Letters.IsDead(ledger, verdict.Position))
-                    ?.Position
-                ?? ledger.Settle(claim, verdicts, out open)
+                Settle(subscription, ledger, claim, verdicts, out open)
             );
             if (unclaimed is { } position)
             {
@@ -201,6 +197,24 @@ internal static class WorkerRequests
                 ? new ClaimUpdated(claim, open, subscription.Definition.ClaimFor)
                 : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
         }
+    }
+
+    /// <summary>Applies all verdicts or none. The caller holds the ledger's lock.</summary>
+    /// <returns>An event that the claim does not hold; null if the verdicts were applied.</returns>
+    private static EventPosition? Settle(
+        Subscription subscription,
+        Ledger ledger,
+        long claim,
+        List<WorkerVerdict> verdicts,
+        out int open
+    )
+    {
+        open = 0;
+
+        // An event that has become a dead letter can no longer be reported as done. The ledger has forgotten it, and
+        // would accept the verdict as a repeated one.
+        var dead = verdicts.Find(verdict => verdict.IsDone && subscription.Letters.IsDead(ledger, verdict.Position));
+        return dead?.Position ?? ledger.Settle(claim, verdicts, out open);
     }
 
     /// <summary>

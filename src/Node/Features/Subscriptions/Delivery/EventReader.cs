@@ -74,16 +74,18 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _openView = () => _view ??= _store.Read();
         _remainingKeys = KeyRange.Prefix(definition.PrefixBytes());
 
-        // RowsAt is the revision of the initial rows, or 0 for none. Next is the oldest revision with unfinished
-        // events, and stays at RowsAt until those rows are done. Both are 0 if a restore has lost the progress.
+        // A subscription may start with the rows that exist at the revision RowsAt (0 if it does not). Next is the
+        // oldest revision with unfinished events, so it equals RowsAt until those rows are done. If a restore has lost
+        // the progress, both are 0, and ReadRows then reads nothing.
         var startsWithRows = saved.Next == saved.RowsAt;
         _nextInitialRow = startsWithRows ? new EventPosition(saved.RowsAt, Position: 0) : null;
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
         _cursor = new ChangeCursor(hub, filter, startsWithRows ? saved.Next + 1 : saved.Next, wake: wake)
         {
             Owner = owner,
-            // A range delete is one change for each of its rows. An event's index counts all of them, also those before
-            // the prefix, so the cursor must not skip to the prefix.
+            // The cursor expands a range delete into one change for each row. An event's index counts all of those,
+            // even the ones before the subscription's prefix. So only the end of the keys is limited, and not their
+            // start.
             Keys = _remainingKeys with
             {
                 Start = default,
@@ -96,8 +98,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     bool IChangeReceiver.IsFull => _sink.IsFull;
 
-    // The cursor repeats the current change in its next slice if the receiver lacks memory. A blocked filter needs the
-    // same, so it is reported that way.
+    // This is not about memory. When LacksMemory is true, the cursor offers the current change again in its next slice,
+    // which is just what a blocked filter needs.
     bool IChangeReceiver.LacksMemory => _isBlocked;
 
     /// <summary>Reads a slice.</summary>

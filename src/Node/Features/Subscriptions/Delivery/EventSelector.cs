@@ -29,8 +29,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private OwnSite? _localSite;
 
     // A change is filtered under the definition that its table had then, so that every leader selects the same events.
-    // Bind builds the filter for a revision, and reuses it while it can. For example, after a change at revision 50 of
-    // a table that was defined at 20, these two are 50 and 20. Both are -1 before the first change.
+    // Bind builds the filter for a revision, and reuses it while it can. These are the revisions of the last change
+    // (say 50), and of the table's definition at that time (say 20). Both are -1 before the first change.
     private long _boundRevision = -1;
     private long _boundDefinition = -1;
     private RowFilter? _filter;
@@ -124,9 +124,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     }
 
     /// <summary>
-    /// Whether this cluster made a change of a shared row. It may have replaced a lost cluster of the same name, whose
-    /// writes have had their events there. With <c>--skip-replaced-events</c>, <c>NamedTime</c> is when this cluster
-    /// took the name, and earlier writes do not count when they are copied here.
+    /// Whether this cluster made a change of a shared row, which was written under the name <paramref name="site"/>.
     /// </summary>
     private bool IsOwn(IChangeIterator change, string site, Func<IRowReader> rows)
     {
@@ -136,20 +134,35 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return false;
         }
 
-        // A delete always counts, because the expiry of an old row is a new event.
+        // This cluster may have replaced a lost one of the same name, which has delivered the events of its own writes
+        // already. With --skip-replaced-events, NamedTime is when this cluster took the name, and those writes are left
+        // out when other sites copy them here. A delete always counts, because the expiry of an old row is a new event.
         if (_localSite.NamedTime is not { } named || change.Kind == ChangeOperation.Delete)
         {
             return true;
         }
 
-        // A write is the lost cluster's only if its record came unchanged from another site (Sender is not 0), and has
-        // no write since the naming. If the record is gone, the event is delivered rather than dropped.
+        return !IsFromLostCluster(change, rows, named);
+    }
+
+    /// <summary>
+    /// Whether another site has sent a write that was made before this cluster took its name. The row's record of
+    /// versions tells both. If that record is gone, this is false, so that the event is delivered rather than dropped.
+    /// </summary>
+    private static bool IsFromLostCluster(IChangeIterator change, Func<IRowReader> rows, long namedTime)
+    {
         var recordKey = SharedRows.RecordKeyOf(Encoding.UTF8.GetString(change.Table), change.Key);
         var view = rows();
-        return change.Revision < view.OldestRevision
+        if (
+            change.Revision < view.OldestRevision
             || view.Get(SystemTables.Versions, recordKey, change.Revision) is not { } record
-            || SharedRecord.SenderOf(record.Value.Span) == 0
-            || SharedRows.LatestTimeIn(SharedRecord.Read(record.Value).Versions.Seen) >= named;
+        )
+        {
+            return false;
+        }
+
+        var cameFromOtherSite = SharedRecord.SenderOf(record.Value.Span) != 0;
+        return cameFromOtherSite && SharedRows.LatestTimeIn(SharedRecord.Read(record.Value).Versions.Seen) < namedTime;
     }
 
     /// <summary>

@@ -7,13 +7,14 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// saved progress, on a new leader.
 /// <para>
 /// For example, the events 1 to 5 were handed out, and 2 and 4 are unfinished. The progress is "reached 6, open 2 and
-/// 4". The constructor restores 2 and 4 without their keys, and queues them in <c>_awaitingMetadata</c>. It sets
-/// <c>_readUpTo</c> and <c>_savedUpTo</c>, from which on events are new, to 6. The reader of the change log then starts
-/// at 2, supplies the keys of 2 and 4, and adds new events from 6 on.
+/// 4". The constructor restores 2 and 4 without their keys, and queues them in <c>_awaitingMetadata</c>. Two positions
+/// become 6: <c>_readUpTo</c>, from which on events are new, and <c>_listedUpTo</c>, before which a save lists each
+/// unfinished event. The reader of the change log then starts at 2, supplies the keys of 2 and 4, and adds new events
+/// from 6 on.
 /// </para>
 /// <para>
-/// Progress that can't be restored is discarded, by moving those two positions back. That delivers finished events
-/// again, but loses none.
+/// If there is no memory for event 4, both positions move back to 4. So 4 is read later as a new event, and the
+/// finished event 5 is delivered again. Discarding progress in this way repeats events, but loses none.
 /// </para>
 /// </content>
 internal sealed partial class EventWindow
@@ -27,7 +28,7 @@ internal sealed partial class EventWindow
         _budget = budget;
         _laneRule = laneRule;
         Lanes = new Lanes(MarkChanged);
-        _readUpTo = _savedUpTo = saved.Reached;
+        _readUpTo = _listedUpTo = saved.Reached;
 
         // A lane is the queue of one key's events. It is parked if its events from some position on were skipped while
         // the key was blocked, and must still be read.
@@ -76,7 +77,7 @@ internal sealed partial class EventWindow
         {
             // Skipping the event would lose it, so read everything from it on again.
             HasDiscardedProgress = true;
-            _readUpTo = _savedUpTo = open.Place;
+            _readUpTo = _listedUpTo = open.Place;
             Parked.DiscardFrom(open.Place);
             return;
         }
@@ -107,6 +108,6 @@ internal sealed partial class EventWindow
         }
 
         Parked.DiscardFrom(position);
-        _readUpTo = _savedUpTo = position;
+        _readUpTo = _listedUpTo = position;
     }
 }

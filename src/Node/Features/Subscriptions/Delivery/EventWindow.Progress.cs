@@ -8,14 +8,15 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// (<c>_changes</c>), and dead letters that are being replayed (<c>_letters</c>). This part turns it into the progress
 /// that is saved for the next leader: a full snapshot, or a delta with what has changed since the last save.
 /// <para>
-/// For example, the events 1 to 9 were read (<c>_readUpTo</c> is 10), 1 to 5 were handed out (<c>_savedUpTo</c> is 6),
-/// and 2 and 4 have not finished. The progress is "reached 6, open 2 and 4". So 2 and 4 are listed, as all letters are.
-/// The events 6 to 9 are unlisted, because the next leader can simply read them again.
+/// For example, the events 1 to 9 were read (<c>_readUpTo</c> is 10), 1 to 5 were handed out (<c>_listedUpTo</c> is 6),
+/// and 2 and 4 have not finished. The progress is "reached 6, open 2 and 4". So 2 and 4 are "listed": saved one by one,
+/// with their attempts and claims. Letters always are. The events 6 to 9 are "unlisted": they have no such state, so
+/// the next leader can simply read them again.
 /// </para>
 /// </content>
 internal sealed partial class EventWindow
 {
-    // The unlisted changes: those from _savedUpTo on, which no save lists one by one.
+    // The unlisted changes: those from _listedUpTo on, which no save lists one by one.
     private readonly SortedSet<EventPosition> _unlisted = [];
 
     // The events that were listed, changed or removed since the last save.
@@ -31,18 +32,17 @@ internal sealed partial class EventWindow
     public int DeltaCount => _changed.Count + Parked.ChangedCount;
 
     /// <summary>
-    /// Includes an event in the saved progress from now on, because reading it again would lose its state. Letters are
-    /// always included.
+    /// Makes an event listed, because it now has state, such as a claim, that reading it again would lose. The progress
+    /// has only one position for the boundary, so all earlier changes become listed too.
     /// </summary>
     public void IncludeInProgress(PendingEvent pending)
     {
         if (!pending.IsLetter)
         {
-            _savedUpTo = EventPosition.Max(_savedUpTo, pending.Position.Next);
+            _listedUpTo = EventPosition.Max(_listedUpTo, pending.Position.Next);
         }
 
-        // The earlier changes become listed too.
-        while (_unlisted.Count > 0 && _unlisted.Min is var first && first < _savedUpTo)
+        while (_unlisted.Count > 0 && _unlisted.Min is var first && first < _listedUpTo)
         {
             _ = _unlisted.Remove(first);
             _ = _changed.Add(first);
@@ -66,6 +66,8 @@ internal sealed partial class EventWindow
         var changed = _changed;
         _changed = [];
         changed.UnionWith(becomingLetters.Select(static pending => pending.Position));
+
+        // A snapshot has all listed events. A delta has the changed ones that are listed and still in the window.
         var events = isSnapshot
             ? _changes.Values.TakeWhile(IsListed).Concat(_letters.Values)
             : changed.Order().Select(Find).OfType<PendingEvent>().Where(IsListed);
@@ -95,7 +97,7 @@ internal sealed partial class EventWindow
         return Parked.AddTo(delta, isSnapshot);
     }
 
-    private bool IsListed(PendingEvent pending) => pending.IsLetter || pending.Position < _savedUpTo;
+    private bool IsListed(PendingEvent pending) => pending.IsLetter || pending.Position < _listedUpTo;
 
     // Includes a changed event in the next delta, unless it is unlisted.
     private void MarkChanged(PendingEvent pending)

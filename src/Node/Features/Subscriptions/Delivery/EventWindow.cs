@@ -61,8 +61,8 @@ internal sealed partial class EventWindow
     // Every event before this position was read, or belongs to a parked lane.
     private EventPosition _readUpTo;
 
-    // Every event that was ever handed out is before this position. The unfinished ones before it are saved one by one.
-    private EventPosition _savedUpTo;
+    // Every event that was ever handed out is before this position. A save lists the unfinished ones before it.
+    private EventPosition _listedUpTo;
 
     private long _eventBytes;
 
@@ -129,7 +129,8 @@ internal sealed partial class EventWindow
             DiscardFrom(position);
         }
 
-        // A new leader's reader also passes finished events, on its way to the saved ones. They are skipped.
+        // The event is one of three kinds: a saved one that lacked its metadata, a new one, or one that was finished
+        // under the former leader. The last kind is skipped, and so is a new event of a parked lane.
         var isNew = position >= _readUpTo;
         if (IsNextSavedEvent(position))
         {
@@ -211,8 +212,8 @@ internal sealed partial class EventWindow
     }
 
     /// <summary>
-    /// Records that the lanes being refilled have no more events before a position. At the first reader's position,
-    /// those lanes lack nothing and are no longer parked, which frees their memory.
+    /// Records that the second reader has read everything before a position. Once it has caught up with the first
+    /// reader (<c>_readUpTo</c>), its lanes are complete and no longer parked, which frees their memory.
     /// </summary>
     public void RefilledUpTo(EventPosition position)
     {
@@ -254,10 +255,10 @@ internal sealed partial class EventWindow
         }
     }
 
-    /// <summary>Hands an event out under a claim. The due time 0 clears any delay before its next attempt.</summary>
+    /// <summary>Hands an event out under a claim, and clears any delay before its next attempt.</summary>
     public void Claim(PendingEvent pending, long claim)
     {
-        Lanes.Set(pending, claim, due: 0);
+        Lanes.Set(pending, claim, due: PendingEvent.AtOnce);
         IncludeInProgress(pending);
     }
 
@@ -269,7 +270,7 @@ internal sealed partial class EventWindow
             return;
         }
 
-        Lanes.Set(pending, claim: 0, due: 0, isFinished: true);
+        Lanes.Set(pending, PendingEvent.NoClaim, due: PendingEvent.AtOnce, isFinished: true);
         RemoveFromWindow(pending);
         if (pending.Metadata is { } metadata)
         {

@@ -6,16 +6,20 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// the lane is claimed. An event is a change from the change log, or a replayed dead letter. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// An event's <c>Claim</c> is 0 while it is not handed out. Its <c>Due</c> is the time of its next attempt: 0 for at
-/// once, and <c>Never</c> if it has no attempts left. A rate limit makes <c>HasFailed</c> true, but does not count in
-/// <c>Attempts</c>. A finished event stays queued until it reaches the front.
+/// For example, key A has the events 1 and 3, and key B has 2. Then 1 and 2 are ready. While 1 is claimed, or waits for
+/// a retry, 3 waits too. When 1 is finished, 3 is ready.
+/// <para>
+/// An event's <c>Due</c> is the time of its next attempt, <c>AtOnce</c>, or <c>Never</c> if it has no attempts left. A
+/// rate limit makes <c>HasFailed</c> true, but does not count in <c>Attempts</c>. A finished event stays queued until
+/// it reaches the front.
+/// </para>
 /// </remarks>
 /// <param name="onSet">Called with each event that <see cref="Set"/> has changed.</param>
 internal sealed class Lanes(Action<PendingEvent> onSet)
 {
     private readonly Dictionary<ulong, Lane> _lanes = [];
 
-    // The first event of each unclaimed lane: ready if its due time is 0, and delayed until that time otherwise.
+    // The first event of each unclaimed lane: ready if it is due at once, and otherwise delayed until its due time.
     private readonly SortedSet<PendingEvent> _ready = new(Comparer<PendingEvent>.Create(ByPosition));
     private readonly SortedSet<PendingEvent> _delayed = new(Comparer<PendingEvent>.Create(ByDue));
 
@@ -38,9 +42,9 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     }
 
     /// <summary>
-    /// Changes an event's claim (0 for none) and due time (in milliseconds since 1970; 0 for now), or finishes it. All
-    /// such changes must go through this method, which keeps the lane's counts and the sorted sets right, and has the
-    /// event saved. So it must also follow a change of the event's attempts.
+    /// Changes an event's claim and due time (in milliseconds since 1970), or finishes it. All such changes must go
+    /// through this method, which updates the lane's counts and the sorted sets, and marks the event for the next save.
+    /// Call it after changing <c>Attempts</c> too, or that change is not saved.
     /// </summary>
     public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
     {
@@ -49,7 +53,8 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         if (lane is not null)
         {
             UnscheduleHead(lane);
-            lane.Claimed += (claim != 0 ? 1 : 0) - (pending.IsClaimed ? 1 : 0);
+            lane.Claimed -= pending.IsClaimed ? 1 : 0;
+            lane.Claimed += claim != PendingEvent.NoClaim ? 1 : 0;
             lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
 
@@ -64,10 +69,10 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     }
 
     /// <summary>Takes an event from its claim, and lets its next attempt start at once.</summary>
-    public void MakeReady(PendingEvent pending) => Set(pending, claim: 0, due: 0);
+    public void MakeReady(PendingEvent pending) => Set(pending, PendingEvent.NoClaim, due: PendingEvent.AtOnce);
 
     /// <summary>Takes an event from its claim, without a next attempt. It keeps blocking its lane.</summary>
-    public void StopAttempts(PendingEvent pending) => Set(pending, claim: 0, due: PendingEvent.Never);
+    public void StopAttempts(PendingEvent pending) => Set(pending, PendingEvent.NoClaim, due: PendingEvent.Never);
 
     /// <summary>Marks a change as a dead letter once its row is written. It keeps its position in its lane.</summary>
     public void MakeLetter(PendingEvent pending)
@@ -178,7 +183,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     {
         if (lane.Claimed == 0 && lane.Events.TryPeek(out var head))
         {
-            _ = (head.Due == 0 ? _ready : _delayed).Remove(head);
+            _ = (head.Due == PendingEvent.AtOnce ? _ready : _delayed).Remove(head);
         }
     }
 
@@ -197,7 +202,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         }
         else if (lane.Claimed == 0)
         {
-            _ = (head.Due == 0 ? _ready : _delayed).Add(head);
+            _ = (head.Due == PendingEvent.AtOnce ? _ready : _delayed).Add(head);
         }
     }
 

@@ -18,7 +18,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </content>
 internal sealed partial class Ledger
 {
-    /// <summary>A scheduled pause is lengthened by up to a tenth, in this many steps.</summary>
+    /// <summary>The number of values that the random jitter of a pause can take.</summary>
     private const int JitterSteps = 1000;
 
     /// <summary>The longest time that an event waits beyond its receiver's pause.</summary>
@@ -35,7 +35,8 @@ internal sealed partial class Ledger
                 _backoff.OnSuccess();
                 break;
             case DeliveryOutcome.Failed { IsRateLimit: true } limited:
-                // The status 429, or 502 to 504 with Retry-After. FailingSince is 0 after a success.
+                // The status 429, or 502 to 504 with Retry-After. FailingSince is 0 if the previous request succeeded,
+                // which suggests that the receiver limits only this request's keys.
                 var othersGotThrough = FailingSince == 0;
                 _backoff.OnRateLimit(Now, limited.RetryAfter);
                 events.ForEach(pending => Defer(pending, limited.Why, othersGotThrough));
@@ -137,7 +138,8 @@ internal sealed partial class Ledger
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool failedAlone)
     {
         RecordFailure(pending, why);
-        // A dead letter needs a failure alone. Attempts stays, so this flag must keep the event out of batches.
+        // Only an event that fails alone can become a dead letter. A counted attempt would keep it out of batches, but
+        // this failure counts none, so the flag does that.
         pending.IsSentAlone = true;
         // Retries lists the pauses between attempts. Their sum is how long an event may keep failing.
         var scheduleMs = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
@@ -179,7 +181,7 @@ internal sealed partial class Ledger
         Delay(pending, after ?? WithJitter(scheduled));
     }
 
-    // The jitter keeps events that failed together from coming back together.
+    // Lengthens a pause by a random 0 to 10 %, so that events which failed together do not come back together.
     private static TimeSpan WithJitter(TimeSpan pause) =>
         pause * (1 + (RandomNumbers.Next(0, JitterSteps) / (10.0 * JitterSteps)));
 
@@ -209,10 +211,11 @@ internal sealed partial class Ledger
         _ = _pendingDeadLetters.Add(pending);
     }
 
-    // The claim 0 releases the event, and the due time 0 means at once.
+    // Takes an event from its claim, and schedules its next attempt.
     private void Delay(PendingEvent pending, TimeSpan pause)
     {
         var milliseconds = (long)Math.Min(pause.TotalMilliseconds, MaxPause.TotalMilliseconds);
-        Window.Lanes.Set(pending, claim: 0, due: milliseconds > 0 ? Now + milliseconds : 0);
+        var due = milliseconds > 0 ? Now + milliseconds : PendingEvent.AtOnce;
+        Window.Lanes.Set(pending, PendingEvent.NoClaim, due);
     }
 }

@@ -27,6 +27,12 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// <summary>The <see cref="Due"/> of an event whose last attempt has failed.</summary>
     public const long Never = long.MaxValue;
 
+    /// <summary>The <see cref="Due"/> of an event whose next attempt need not wait.</summary>
+    public const long AtOnce = 0;
+
+    /// <summary>The <see cref="Claim"/> of an event that is not handed out.</summary>
+    public const long NoClaim = 0;
+
     public EventPosition Position => position;
 
     /// <summary>Whether it is a dead letter that is replayed.</summary>
@@ -41,16 +47,17 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// <summary>How many attempts have failed.</summary>
     public int Attempts { get; set; }
 
-    /// <summary>The time of the next attempt, in milliseconds since 1970 (UTC); 0 for at once.</summary>
+    /// <summary>The time of the next attempt, in milliseconds since 1970 (UTC), or <see cref="AtOnce"/>.</summary>
     public long Due { get; set; }
 
     /// <summary>
-    /// The claim that holds it; 0 for none. A webhook request has a negative claim, which is not saved.
+    /// The number of the claim that holds it, or <see cref="NoClaim"/>. A webhook request has a negative number, which
+    /// is not saved.
     /// </summary>
     public long Claim { get; set; }
 
     /// <summary>Whether a worker or a webhook request has it now.</summary>
-    public bool IsClaimed => Claim != 0;
+    public bool IsClaimed => Claim != NoClaim;
 
     /// <summary>Whether no attempt is scheduled, because the last one has failed or its history is expiring.</summary>
     public bool IsOutOfAttempts => Due == Never;
@@ -87,5 +94,5 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     public bool HasFailed => Attempts > 0 || Due > 0 || FirstFailure is not null;
 
     /// <summary>The form in which it is saved with the subscription's progress, without a webhook's claim.</summary>
-    public OpenEvent ToOpen() => new(Position, Attempts, Due, Math.Max(0, Claim), ReturnedByClaim, IsLetter);
+    public OpenEvent ToOpen() => new(Position, Attempts, Due, Math.Max(NoClaim, Claim), ReturnedByClaim, IsLetter);
 }

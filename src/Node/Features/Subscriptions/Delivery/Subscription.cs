@@ -34,13 +34,21 @@ internal sealed record SubscriptionServices(
 }
 
 /// <summary>
-/// A running subscription on the leader, for one revision of its definition and one Raft term. It hands the events of
-/// its <see cref="Ledger"/> to workers or to a push (a webhook). The ledger has the unfinished events (its window),
-/// with their claims and attempts. <see cref="Filler"/> reads them from the change log, and <see cref="Saver"/> writes
-/// the progress to the Raft log. A worker's request calls <c>Claim</c> and <c>WaitAsync</c> in turn. The pusher calls
-/// <c>WaitForNextAsync</c>, <c>TryNext</c> and <c>Report</c>. A subscription is lost if history with its undelivered
-/// events was dropped. Thread-safe.
+/// A running subscription on the leader, for one revision of its definition and one Raft term. It delivers changes of
+/// rows as events, to workers that fetch them or to a webhook (a push). Thread-safe.
 /// </summary>
+/// <remarks>
+/// An event passes these parts:
+/// <list type="number">
+/// <item><see cref="Filler"/> reads it from the change log.</item>
+/// <item><see cref="Ledger"/> has it in memory until it is finished, with its attempts and its claim.</item>
+/// <item>A worker's request claims it (<c>WaitAsync</c>, <c>Claim</c>), which reserves it for that worker. Or the
+/// pusher does (<c>WaitForNextAsync</c>, <c>TryNext</c>), and then calls <c>Report</c>.</item>
+/// <item><see cref="Saver"/> writes the progress to the Raft log, on a request or at a periodic tick.</item>
+/// <item><see cref="Letters"/> makes it a dead letter, a stored copy, if its last attempt has failed.</item>
+/// </list>
+/// A subscription is lost if history with its undelivered events was dropped.
+/// </remarks>
 internal sealed class Subscription : IDeliveries
 {
     /// <summary>A batch accepts no more events beyond this many bytes.</summary>
@@ -56,7 +64,8 @@ internal sealed class Subscription : IDeliveries
     private readonly SubscriptionRow _row;
     private readonly PushSecrets? _secrets;
 
-    // Pushes are claimed one at a time, since an event's length is known only when it is rendered.
+    // _pushedBytes is the length of the events in open webhook requests. An event's length is known only once it is
+    // rendered, so _claiming lets one request at a time check the limit, claim and count.
     private readonly Lock _claiming = new();
     private long _pushedBytes;
 

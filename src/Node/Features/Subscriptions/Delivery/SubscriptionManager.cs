@@ -26,9 +26,11 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     private readonly List<Task> _runs = [];
     private Task _running = Task.CompletedTask;
 
-    // The term in which this node serves the subscriptions (0 while it does not lead), and the last term in which it
-    // has confirmed that its rows have all the progress that earlier leaders saved.
+    // The term in which this node serves the subscriptions; 0 while it does not lead.
     private long _term;
+
+    // The last term in which this node has applied all that earlier leaders committed, and so has their saved progress.
+    // Subscriptions are loaded only while this equals _term.
     private long _confirmedTerm;
 
     /// <summary>Sends the events of subscriptions with a webhook; null when this node can't.</summary>
@@ -75,7 +77,10 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
         return term > 0 && consensus.LedTerm == term;
     }
 
-    /// <summary>Finds a subscription as it is defined now, and begins to serve it if it is new.</summary>
+    /// <summary>
+    /// Finds a subscription, and brings its running instance in line with its stored row: it starts a new subscription,
+    /// reloads a changed one, and ends a deleted one.
+    /// </summary>
     /// <param name="found">The subscription; null when there is none.</param>
     /// <returns>False when this node does not lead, or <see cref="LeadsAsync"/> has not shown that yet.</returns>
     public bool TryFind(string name, out Subscription? found)

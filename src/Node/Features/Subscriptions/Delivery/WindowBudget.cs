@@ -20,7 +20,10 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     private readonly Reservation _reserved = pool.Open();
     private bool _isDisposed;
 
-    /// <summary>The pool's size now: other pools may have borrowed a part of it.</summary>
+    /// <summary>
+    /// The pool's present size: what it uses plus what it could still reserve. That varies with what the node's other
+    /// pools use, but a part is guaranteed.
+    /// </summary>
     private long Total => Math.Max(pool.Guaranteed, pool.Used + pool.Available);
 
     /// <summary>
@@ -38,8 +41,8 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     public bool MayGrow(long bytes, bool hasConsumers) =>
         (IsSmall: bytes < SmallWindow, hasConsumers) switch
         {
-            // A large window leaves the last quarter free, and as much again as it has itself. So no single window
-            // takes the memory of the others.
+            // A large window leaves the last quarter free, and as much again as it has itself, so that it can't take
+            // the memory of the others. Alone in a pool of 16 MiB it stops at 6 MiB, which leaves 4 + 6 free.
             (IsSmall: false, hasConsumers: true) => bytes < AvailableBeforeLastQuarter,
             (IsSmall: false, hasConsumers: false) => pool.Available > Total / 2,
 
@@ -54,8 +57,8 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     public bool MayAdd(long bytes) => bytes < SmallWindow || bytes < AvailableBeforeLastQuarter;
 
     /// <summary>
-    /// Whether a window of a size may load one more saved event. That may overdraw the pool by half of its size: the
-    /// former leader had memory for the event, and other windows have merely loaded first here.
+    /// Whether a window of this size may restore one more event from the progress that the former leader saved.
+    /// Refusing would deliver finished events again, so this may overdraw the pool by half of its size.
     /// </summary>
     public bool MayLoad(long bytes) => bytes < SmallWindow || pool.Available > -Total / 2;
 

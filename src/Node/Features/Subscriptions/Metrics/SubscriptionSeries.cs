@@ -2,13 +2,11 @@ using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>The metrics of subscriptions.</summary>
+/// <summary>
+/// The metrics of subscriptions. Each has a name, a help text, the maximum number of its series, and its labels.
+/// </summary>
 internal static class SubscriptionSeries
 {
-    /// <summary>
-    /// Each definition states the maximum number of its series, followed by its labels. Most have one series per
-    /// subscription.
-    /// </summary>
     private const int MaxSubscriptions = SubscriptionManager.MaxSubscriptions;
 
     private static readonly SeriesList _all = [];
