@@ -8,10 +8,14 @@ namespace RaftCluster.StateMachine.Sites;
 /// would collect ever more. This class finds the entries that a row no longer needs.
 /// </summary>
 /// <remarks>
-/// An origin has ended in a row once another origin of the same site has written the row later, and none of its own
-/// versions is left. When all sites have that state, the entry is folded: it moves to one vector for the whole table,
-/// which also covers the table's removed (forgotten) tombstones. The leader proposes folds (<c>SharedTombstones</c>),
-/// and <c>RowMerge</c> applies them. <c>Seen</c> is a row's own vector.
+/// In a row's vector (<c>Seen</c>), an origin goes through three stages:
+/// <list type="number">
+/// <item>Superseded: another origin of the same site has written the row later.</item>
+/// <item>Ended: besides that, none of its own versions is left in the row.</item>
+/// <item>Folded: all sites have that state, and its entry has moved to one vector for the whole table.</item>
+/// </list>
+/// The leader proposes folds (<c>SharedTombstones</c>), and <c>RowMerge</c> applies them. The table's vector is called
+/// <c>forgotten</c>, because it also covers the tombstones that were removed.
 /// <para>
 /// Example: a row has {A1: 3, A2: 5, B: 4}, where A1 and A2 are origins of site A. The fold leaves {A2: 5, B: 4}. If a
 /// restored site then sends the write 3 of A1, the table's vector shows that it was replaced.
@@ -20,7 +24,7 @@ namespace RaftCluster.StateMachine.Sites;
 public static class EndedOrigins
 {
     /// <summary>The ended origins of a record. A row that is merged by columns has none: its sums need them.</summary>
-    public static VersionVector In(SharedRecord record) => UnneededIn(record, record.Versions.Seen);
+    public static VersionVector In(SharedRecord record) => EndedIn(record, record.Versions.Seen);
 
     /// <summary>
     /// Removes from another site's record the origins that this site has folded. Each site folds on its own schedule,
@@ -28,7 +32,7 @@ public static class EndedOrigins
     /// </summary>
     /// <param name="remote">The other site's record.</param>
     /// <param name="local">The version vector of the row here.</param>
-    /// <param name="forgotten">Returns the table's vector of forgotten tombstones.</param>
+    /// <param name="forgotten">Returns the table's vector, which has the folded origins.</param>
     public static SharedRecord WithoutFolded(SharedRecord remote, VersionVector local, Func<VersionVector> forgotten)
     {
         if (local.Origins.IsEmpty || remote.Versions.Seen.Origins.All(entry => local.HasOrigin(entry.Origin)))
@@ -36,16 +40,16 @@ public static class EndedOrigins
             return remote;
         }
 
-        var endedAfterMerge = UnneededIn(remote, remote.Versions.Seen.With(local));
-        var missing = endedAfterMerge.Where(write => !local.HasOrigin(write.Origin));
-        if (missing.Origins.IsEmpty)
+        var endedAfterMerge = EndedIn(remote, remote.Versions.Seen.With(local));
+        var endedAndAbsentHere = endedAfterMerge.Where(write => !local.HasOrigin(write.Origin));
+        if (endedAndAbsentHere.Origins.IsEmpty)
         {
             return remote;
         }
 
         // An ended origin that the local row lacks was folded here if the table's vector has it.
         var tableVector = forgotten();
-        return Without(remote, missing.Where(write => tableVector.Has(write)));
+        return Without(remote, endedAndAbsentHere.Where(write => tableVector.Has(write)));
     }
 
     /// <summary>All entries of a vector but the latest of each site: {A1: 3, A2: 5, B: 4} gives {A1: 3}.</summary>
@@ -100,7 +104,7 @@ public static class EndedOrigins
     }
 
     /// <summary>The superseded origins of a vector, except for those that the record still needs.</summary>
-    private static VersionVector UnneededIn(SharedRecord record, VersionVector seen)
+    private static VersionVector EndedIn(SharedRecord record, VersionVector seen)
     {
         var superseded = record.Versions.Merged is null ? SupersededIn(seen) : VersionVector.Empty;
         if (superseded.Origins.IsEmpty)

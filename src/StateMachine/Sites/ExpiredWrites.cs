@@ -4,7 +4,9 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Revives the writes of a shared row that expired at one site while another site kept the row alive.
+/// Revives the writes of a shared row that expired at one site while another site kept the row alive. This is a step of
+/// every merge of such a row, before the versions are compared. Without it, the merge would take the expired write for
+/// replaced, and remove it at all sites despite the keep-alive.
 /// </summary>
 /// <remarks>
 /// A row's <see cref="SharedRecord"/> identifies each write by its stamp (time and writer). A write that the record's

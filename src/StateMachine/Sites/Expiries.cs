@@ -6,8 +6,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// Says when each version of a shared row expires: an immutable map from the version's stamp (the time and writer of
 /// its write) to its <see cref="Expiry"/>. A row has several versions after concurrent writes at different sites. The
-/// map is part of the row's <see cref="SharedRecord"/>, and is merged between sites. A version that is not listed
-/// never expires. Two expiries with the same <see cref="Expiry.SharedId"/> are on the same lease.
+/// map is part of the row's <see cref="SharedRecord"/>, and is merged between sites. Without it, only the site of a
+/// write would know when it ends. A version that is not listed never expires. Two expiries with the same
+/// <see cref="Expiry.SharedId"/> are on the same lease.
 /// </summary>
 /// <remarks>
 /// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays
@@ -100,8 +101,8 @@ public sealed class Expiries
     }
 
     /// <summary>
-    /// Whether one version is certain to last at least as long as another. The end of a client's lease is unknown, so
-    /// it counts as never.
+    /// Whether one version lasts at least as long as another. The end of a client's lease is unknown, so a version on
+    /// one is treated as if it never expired.
     /// </summary>
     public bool Outlasts(in Stamp version, in Stamp other)
     {
@@ -167,8 +168,9 @@ public sealed class Expiries
     /// After a merge or an expiry, drops the entries of the versions that <paramref name="row"/> no longer has.
     /// </summary>
     /// <remarks>
-    /// A live version also gets the latest deadline that any version on its lease had. For example, site A patches a
-    /// row, which stays on its lease, while B keeps the old version alive. The patched version gets the later deadline.
+    /// In the result, a live version has the latest deadline that any version on its lease had, even a dropped one. For
+    /// example, site A patches a row, which stays on its lease, while B keeps the old version alive. The patched
+    /// version gets the later deadline.
     /// </remarks>
     public Expiries RetainOnly(RowVersions row)
     {

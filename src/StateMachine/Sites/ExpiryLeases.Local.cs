@@ -4,7 +4,8 @@ namespace RaftCluster.StateMachine.Sites;
 
 // A shared row arrives from another site with an Expiry, which says when it ends. But a site removes rows on time only
 // by its own leases: each is a row of $leases, and deletes the rows that are on it when it ends. This part of
-// ExpiryLeases finds, creates and renews the lease for an expiry. There are two kinds:
+// ExpiryLeases finds, creates and renews the lease for an expiry, when the row is merged. Without such a lease, the row
+// would not expire here on time. There are two kinds:
 // - A timed lease ends at the expiry's deadline.
 // - A proxy lease stands for a client's lease at another site (IsOnClientLease), and never ends by itself.
 // An expiry's SharedId identifies its lease at all sites. StoredExpiry, in the other part, reads the expiry back from a

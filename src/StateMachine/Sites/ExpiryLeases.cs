@@ -6,8 +6,10 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Translates between leases, which delete rows at one site, and the <see cref="Expiry"/> that is replicated with a
-/// shared row. This file goes from a lease to its expiry. <c>ExpiryLeases.Local.cs</c> goes the other way: it finds,
-/// creates and renews the local lease for an expiry.
+/// shared row. Leases themselves are not replicated, so without this a row would stay at the other sites for as long as
+/// its own site is unreachable. This file is the first step, at the sender: from a lease to its expiry.
+/// <c>ExpiryLeases.Local.cs</c> is the second, at the receiver: it finds, creates and renews the local lease for an
+/// expiry. <c>RowExpiry</c> is the third, when that lease ends.
 /// </summary>
 /// <remarks>
 /// A shared row can be on three kinds of leases:
@@ -48,8 +50,8 @@ public static partial class ExpiryLeases
             return Expiry.Never;
         }
 
-        // A keep-alive in the log moves Created. A proxy lease's Created is chosen so that this sum gives back the
-        // special deadline by which an Expiry names a site.
+        // Created is the time of the lease's creation, or of its last keep-alive in the log. A proxy lease has no real
+        // deadline: its Created is chosen so that this sum gives the special value by which an Expiry names a site.
         var deadline = Math.Min(lease.Created + (Expiry.MicrosPerMs * lease.TtlMs), Expiry.MaxDeadline);
         return new Expiry(deadline, lease.TtlMs, SharedIdOf(id, lease));
     }
@@ -141,7 +143,8 @@ public static partial class ExpiryLeases
 
     /// <summary>
     /// The leases in a view whose deadlines are replicated with shared rows. Their keep-alives are in the log, so a new
-    /// leader knows when they end. <c>Created</c> is the revision that created the lease.
+    /// leader knows when they end. In the result, <c>Created</c> is not a time, but the revision that created the
+    /// lease.
     /// </summary>
     public static IEnumerable<(long Id, long Created, long Deadline)> WithReplicatedDeadline(IRowReader view)
     {

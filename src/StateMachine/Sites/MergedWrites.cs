@@ -4,13 +4,14 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Applies a local write to a shared row whose columns are merged. Such a row has two forms: the newer one keeps a
-/// branch (a set of columns) for each concurrent write, and the older one a single set. The newer form is used only if
-/// all sites of the table can read it.
+/// Applies a local write to a shared row whose concurrent writes are merged column by column. A client's put or delete,
+/// a keep-alive and an expiry all use it, and store the result in the row's record. Such a row has two forms: the newer
+/// one keeps a branch (a set of columns) for each concurrent write, and the older one a single set. The newer form is
+/// used only if all sites of the table can read it.
 /// </summary>
 /// <remarks>
-/// A merged row can store metadata (a head) with each write. Only tables without a leader use that, so it is empty
-/// here.
+/// The argument <c>head</c> is metadata that a merged row can store with each write. Only tables without a leader use
+/// it, so this class always passes <c>default</c>.
 /// </remarks>
 internal static class MergedWrites
 {
@@ -54,8 +55,9 @@ internal static class MergedWrites
     }
 
     /// <summary>
-    /// The stamp under which a newly written row's expiry is listed. For a row that is merged by columns and has
-    /// exactly one live write, it is that write's stamp. Otherwise it is the stamp of the newest version.
+    /// The stamp (time and writer) under which a newly written row's expiry is listed. <see cref="Expiries"/> looks up
+    /// a merged row by the stamps of its live writes, so if there is exactly one, it is that write's stamp. Otherwise
+    /// it is the stamp of the newest version.
     /// </summary>
     public static Stamp ExpiryStampOf(RowVersions written) =>
         written.Merged is { Writes: [var only] } ? only : written.Newest!.Stamp;

@@ -4,9 +4,11 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Removes the versions of shared rows whose leases have ended, and records that for the other sites.
-/// A local transaction's commit calls <c>ExpireAll</c> after the leases have deleted their rows, and before
-/// <c>LocalWrites</c> stamps the other rows. <c>RowExpiry.Renewal.cs</c> has the opposite case, a keep-alive.
+/// Removes the versions of shared rows whose leases have ended, and records that for the other sites. It is the last
+/// step in the life of a row with a TTL. Without it, the expiry would be stamped like a client's delete, and could
+/// replace a write that another site has made meanwhile. A local transaction's commit calls <c>ExpireAll</c> after the
+/// leases have deleted their rows, and before <c>LocalWrites</c> stamps the other rows. <c>RowExpiry.Renewal.cs</c> has
+/// the opposite case, a keep-alive.
 /// </summary>
 /// <remarks>
 /// Each concurrent version of a row can have its own deadline, but a stored row is on only one lease. So two leases are

@@ -4,7 +4,8 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Stores the versions of one shared row that lost a conflict, in <c>$conflicts</c>, so that they can still be read.
-/// <c>RowMerge</c> reports the losses of a merge here, and <c>EntryApplication</c> those that another site sends.
+/// Otherwise a conflict would destroy an acknowledged write without a trace. <c>RowMerge</c> reports the losses of a
+/// merge here, and <c>EntryApplication</c> those that another site sends.
 /// </summary>
 /// <remarks>
 /// A loss can turn out to be none. Example: while the sites are cut off, site B writes b1 and then b2 to a row, and A
@@ -74,8 +75,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var winners = ConflictRecord.WinnersOf(received);
         var isReplacedHere = IsReplacedHere(lost.Stamp, winners);
 
-        // That test can be wrong in a table that merges by columns. If B's writes b1 and b2 lose in one merge, only
-        // b2 is stored, and b1 then looks replaced. So in such a table, the site that wrote the version is believed.
+        // In a table that merges by columns, a real loss can look replaced. Say B's writes b1 and b2 both lose in one
+        // merge here. Only b2 is stored, and b1 then looks replaced. So in such a table, a loss is always stored if the
+        // sender has written that version itself.
         var mustBelieveSender = IsWrittenBy(lost, sender) && table.MergesByColumns;
 
         // If the version is stored already, nothing can return, and Store only adds its further winners.

@@ -5,7 +5,8 @@ namespace RaftCluster.StateMachine.Sites;
 // RowMerge merges another site's record of one row into the local record. This part keeps the row's version vector
 // (Seen) short. The vector has an entry for each origin (writer id) that has written the row, and a site takes a new
 // origin now and then. Once an old origin has no version left in the row at any site, FoldOrigins moves its entry to
-// one vector for the whole table (table.Forgotten). That is called a fold.
+// one vector for the whole table (table.Forgotten). That is called a fold. The leader's SharedTombstones proposes it,
+// and this part applies it.
 //
 // Example: site A writes a row at time 3 as origin A1, and again at time 5 as A2. The fold turns the row's vector
 // {A1: 3, A2: 5} into {A2: 5}, and the table's vector gets A1: 3. Then a site that was restored from a backup sends the
@@ -47,8 +48,9 @@ internal readonly partial struct RowMerge
     }
 
     /// <summary>
-    /// Whether folds matter to this merge. A row that is merged by columns is never folded. A resolution is a local
-    /// write, and a row without a local version has no vector, so in those cases there are no two vectors to compare.
+    /// Whether either vector may lack entries because of a fold. A row that is merged by columns is never folded. And
+    /// in two cases there is no second vector to compare: for a local client's write that resolves a conflict (a
+    /// resolution), and for a row without a local version.
     /// </summary>
     private bool MayLackOrigins(SharedRecord stored, SharedRecord remote) =>
         shared.UsesRulesV4 && !table.MergesByColumns && !remote.IsResolution && stored.Versions.Newest is not null;
@@ -77,7 +79,7 @@ internal readonly partial struct RowMerge
             var isOnlyInTableVector = !stored.Versions.Seen.Has(version.Stamp) && forgotten.Has(version.Stamp);
             if (isOnlyInTableVector && version.Stamp.Time < latest)
             {
-                covering = Covering(covering, version.Stamp);
+                covering = WithWriteInVector(covering, version.Stamp);
                 if (!version.IsDelete)
                 {
                     Losses.Store(version);
@@ -89,8 +91,9 @@ internal readonly partial struct RowMerge
     }
 
     /// <summary>
-    /// Returns <paramref name="row"/> with the delete of <paramref name="other"/> in its vector, if that record is a
-    /// tombstone, and the row was created again after the delete. The caller tries both directions.
+    /// If <paramref name="other"/> is a tombstone, and <paramref name="row"/> was created after that delete, this adds
+    /// the delete to the vector of <paramref name="row"/>, so that the merge drops the tombstone. Otherwise it returns
+    /// the row unchanged. The caller tries both directions.
     /// </summary>
     /// <remarks>
     /// Example: site A deletes a row as origin A1, removes the tombstone, and creates the row again as A2. The new
@@ -108,11 +111,11 @@ internal readonly partial struct RowMerge
             version.Stamp > delete.Stamp && !other.Versions.Seen.Has(version.Stamp)
         );
         var wasCreatedAgain = hasLaterWrite && EndedOrigins.MayHaveSeen(row.Versions.Seen, delete.Stamp);
-        return wasCreatedAgain ? Covering(row, delete.Stamp) : row;
+        return wasCreatedAgain ? WithWriteInVector(row, delete.Stamp) : row;
     }
 
     /// <summary>Returns a copy whose version vector also has a write.</summary>
-    private static SharedRecord Covering(SharedRecord record, Stamp write) =>
+    private static SharedRecord WithWriteInVector(SharedRecord record, Stamp write) =>
         record with
         {
             Versions = RowVersions.Of(record.Versions.Seen.With(write), record.Versions.Versions),

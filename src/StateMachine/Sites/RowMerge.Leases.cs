@@ -70,8 +70,9 @@ internal readonly partial struct RowMerge
         var isOnClientLease = !clientLease.IsNever;
         if (!isOnClientLease)
         {
-            // Normally this is the lease of a TTL, so the row has a deadline, by which the caller chooses. But older
-            // merge rules record no expiry for a lease. Such a row stays on it until another site writes the row.
+            // This is the lease of a TTL. Normally the record has its deadline, so the result is false, and the caller
+            // finds the lease by that deadline. But a record that older merge rules wrote has none. Such a row must
+            // stay on its lease, or it would never expire. It leaves the lease only when another site writes it.
             var hasNoRecordedExpiry = expiryBefore.IsNever && expiryAfter.IsNever;
             return hasNoRecordedExpiry && HasNothingFromOtherSites(local, result);
         }

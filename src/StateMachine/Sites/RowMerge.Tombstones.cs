@@ -2,9 +2,10 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-// RowMerge merges another site's record of one row into the local record. This part forgets tombstones, and keeps the
-// deleted rows from returning afterwards. For that, each table has one version vector (table.Forgotten) that covers
-// all tombstones which it has forgotten.
+// RowMerge merges another site's record of one row into the local record. This part removes (forgets) tombstones, and
+// keeps the deleted rows from returning afterwards. It is the second of two steps: the leader's SharedTombstones has
+// first found that all sites have the tombstone, and proposed its removal. To keep the rows deleted, each table has one
+// version vector (table.Forgotten) that covers all tombstones which it has forgotten.
 //
 // Example: site A writes a row as a1, deletes it as a2, and all sites forget the tombstone. Only the table's vector
 // {A: 2} remains. Then B is restored from an old backup, and sends a1. The row has no record, but the table's vector

@@ -13,6 +13,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// It also keeps <see cref="Forgotten"/>: one version vector for the whole table, which remembers the writes whose
 /// metadata was removed to save space. A vector has the last write of each origin (writer id). Two things are removed:
 /// tombstones that all sites have, and, from rows' vectors, the origins that a site no longer uses (ended origins).
+/// Without this vector, an old write that a restored site sends again would look new, and bring a deleted row back.
 /// </para>
 /// </summary>
 internal sealed class SharedTable(string name)

@@ -6,14 +6,16 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Buffers the changes from another site, and applies them in chunks of a bounded size, each atomically. The local rows
-/// that the changes replace count toward the size, because a short page of tombstones may remove gigabytes.
+/// Buffers the validated changes from another site, and applies them in chunks of a bounded size, each atomically. It
+/// is the last stop before the local log, where one huge transaction would delay all other writes. The local rows that
+/// the changes replace count toward the size, because a short page of tombstones may remove gigabytes.
 /// </summary>
 /// <remarks>
 /// The caller adds changes to the open chunk, and ends that where it may, such as between two transactions. It applies
 /// the ended chunks with <see cref="ApplyEndedAsync"/>, and finally the open one with <see cref="ApplyLastAsync"/>. If
 /// a huge transaction makes the open chunk too long for memory, <see cref="FreeMemoryAsync"/> stages its start: writes
-/// it to the store, where it has no effect until the end arrives.
+/// it to the store, where it has no effect until the end arrives. <see cref="StagedChunks"/> counts those staged
+/// pieces, of which one chunk of this class can have many.
 /// <para>
 /// Each chunk also has a weight: an estimate of the disk space that applying it needs, which is checked against the
 /// free space. For example, a change of 100 bytes that replaces a row of 1,000 adds 1,100 to the chunk's size. It adds

@@ -6,9 +6,10 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed record ComparisonSchedule(TimeSpan Period, Func<long> RequestedRound);
 
 /// <summary>
-/// Schedules comparisons: the checks in which this site reads another site's shared rows, and repairs those that it
-/// lacks (anti-entropy). The link that pulls that site's changes calls <see cref="AdvanceAsync"/> after each page
-/// (response) of changes, so a comparison advances in small steps beside the replication.
+/// Step 6 of <see cref="SiteLink"/>: schedules comparisons, the checks in which this site reads another site's shared
+/// rows, and repairs those that it lacks (anti-entropy). Without them, a change that the link has missed would stay
+/// missing until the row is written again. The link calls <see cref="AdvanceAsync"/> after each page (response) of
+/// changes, so a comparison advances in small steps beside the replication.
 /// </summary>
 /// <remarks>
 /// Each comparison has a number, its round. When site A starts round 5, B sees that number in the head of the next page

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Compares a table's local definition with another site's, and chooses the one to store here. Normally only the
 /// table's owner (the first of its sites) changes the definition. That raises its edition (a counter of its changes),
-/// and the other sites adopt the higher one.
+/// and the other sites adopt the higher one. <see cref="DefinitionSync"/> calls this once it knows that the two are the
+/// same table. Without it, the sites' columns would drift apart, and one could not read the other's rows.
 /// </summary>
 /// <remarks>
 /// Example: <c>orders</c> has the sites A and B, so A is its owner. When A adds a column, its edition rises from 1 to
@@ -33,7 +34,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// <param name="self">This site.</param>
     /// <param name="head">The head of the other site's page.</param>
     /// <param name="isJoining">
-    /// Whether the local table is newly shared, and joins one that others already share.
+    /// Whether the local table is newly shared, and the other site's table is already shared with further sites.
     /// </param>
     /// <exception cref="LinkException">The definitions are incompatible, and an operator must decide.</exception>
     public TableDefinition? Choose(
@@ -148,12 +149,12 @@ internal sealed class DefinitionChooser(LocalSite local)
         // The site with the older edition will adopt the newer one, so its rows must be readable under that.
         if (pair.IsRemoteNewer)
         {
-            return IsValidSuccessor(older: pair.Local, newer: pair.Remote, olderHasJoined: HasJoined(localTable));
+            return IsValidSuccessor(older: pair.Local, newer: pair.Remote, olderIsInSync: IsEmptyOrCopied(localTable));
         }
 
-        // The local edition is the newer. The other site counts as joined if this one has copied the table from there.
-        var hasRemoteJoined = IsFollowed(localTable, pair.RemoteSite);
-        return IsValidSuccessor(older: pair.Remote, newer: pair.Local, olderHasJoined: hasRemoteJoined);
+        // The local edition is the newer. The other site counts as in sync if this one has copied its table.
+        var isRemoteInSync = IsFollowed(localTable, pair.RemoteSite);
+        return IsValidSuccessor(older: pair.Remote, newer: pair.Local, olderIsInSync: isRemoteInSync);
     }
 
     /// <summary>
@@ -173,13 +174,14 @@ internal sealed class DefinitionChooser(LocalSite local)
     }
 
     /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
-    private static bool IsValidSuccessor(TableDefinition older, TableDefinition newer, bool olderHasJoined)
+    private static bool IsValidSuccessor(TableDefinition older, TableDefinition newer, bool olderIsInSync)
     {
-        // A site that has joined the table may have missed several editions. Say edition 2 drops a column, and edition
-        // 3 adds it again with another type. The owner has validated each step, but going from 1 to 3 would look like
-        // an invalid change of type. So the columns are left out of the check, by giving both sides the same ones. They
-        // are still checked if only one of the definitions is free (declares no columns).
-        var skipsColumns = olderHasJoined && older.IsFree == newer.IsFree;
+        // A site that is in sync has no rows of an unrelated definition, but it may have missed several editions. Say
+        // edition 2 drops a column, and edition 3 adds it again with another type. The owner has validated each step,
+        // but going from 1 to 3 would look like an invalid change of type. So the columns are left out of the check, by
+        // giving both sides the same ones. They are still checked if only one of the definitions is free (declares no
+        // columns).
+        var skipsColumns = olderIsInSync && older.IsFree == newer.IsFree;
         var before = skipsColumns ? older with { Columns = newer.Columns } : older;
 
         // This is the validation that a client's change of a table gets.
@@ -225,7 +227,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// Whether this site has no rows that were written under an unrelated definition: the table is empty, or its
     /// initial copy from some site is complete.
     /// </summary>
-    private bool HasJoined(Table table)
+    private bool IsEmptyOrCopied(Table table)
     {
         using var rows = local.Store.Read();
         return rows.SizeOf(table.Name).Rows == 0 || SiteRow.ReadAll(rows).Others.Any(site => site.HasCopyOf(table));

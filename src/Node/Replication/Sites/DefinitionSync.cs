@@ -3,9 +3,10 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Finds the tables that can be replicated from another site, and keeps their local definitions up to date. The link
-/// that pulls that site's changes calls it for every page (response). A page starts with a head, which advertises the
-/// tables that the other site shares with this one. For each of them it:
+/// Step 3 of <see cref="SiteLink"/>: finds the tables that can be replicated from another site, and keeps their local
+/// definitions up to date. Without it, rows could arrive for a table that is missing here, or has other columns. Every
+/// page (response) starts with a head, which advertises the tables that the other site shares with this one. For each
+/// of them, this class:
 /// <list type="number">
 /// <item>parses the other site's definition (<see cref="RemoteDefinitions"/>);</item>
 /// <item>ignores the table if this site has chosen not to share it with that site;</item>

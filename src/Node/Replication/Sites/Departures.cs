@@ -4,10 +4,11 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Handles a shared table that another site no longer advertises. Each page (response) from that site starts with a
-/// head, which lists the tables that it shares with this one. Either that site has left the table, or this site was
-/// removed from it. Confusing the two would remove the wrong site, so the definition changes only when the head shows
-/// which it is. Until then, that site is marked as silent about the table.
+/// Part of step 2 of <see cref="SiteLink"/>: handles a shared table that another site no longer advertises. Without it,
+/// this site would keep waiting for a site that has left, and could never remove the table's tombstones. Each page
+/// (response) from that site starts with a head, which lists the tables that it shares with this one. Either that site
+/// has left the table, or this site was removed from it. Confusing the two would remove the wrong site, so the
+/// definition changes only when the head shows which it is. Until then, that site is called silent about the table.
 /// </summary>
 /// <remarks>
 /// Example: sites A, B and C share <c>orders</c>, and the pages that B sends to A stop listing it. If B no longer

@@ -1,10 +1,11 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The first check of each page (response) that a link pulls from another site, before any of its changes is applied.
-/// The page's head has that site's state, and may show that one of the two sites was restored, rolled back or upgraded.
-/// A site takes a new id when it is restored, or notices that it was rolled back. Its old revision numbers mean nothing
-/// under the new id, so the links to it then start over, and copy all tables again. <c>cursor</c> is the link's
+/// Step 2 of <see cref="SiteLink"/>: checks each page (response) from another site, before any of its changes is
+/// applied. The page's head has that site's state, and may show that one of the two sites was restored, rolled back or
+/// upgraded. A site takes a new id when it is restored, or notices that it was rolled back. Its old revision numbers
+/// mean nothing under the new id, so the links to it then start over, and copy all tables again. Without this check, a
+/// link at revision 100 would miss the next ten revisions of a site that went back to 90. <c>cursor</c> is the link's
 /// position in memory, which may be ahead of the stored one.
 /// </summary>
 internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
@@ -184,7 +185,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         cursor.RestartEcho();
         status.NoteRestart();
 
-        // Continue at the newest revision. With Copied empty, the next step copies every table again.
+        // Continue at the newest revision. With Copied empty, the link copies every table again.
         var restarted = storedOther.WithId(head.Site.Id) with
         {
             Lineage = head.Site.Lineage,

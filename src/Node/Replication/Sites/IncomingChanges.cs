@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Validates the changes that arrive from another site before they enter the Raft log, where every replica must be able
-/// to apply them. <c>IncomingChanges.Novelty.cs</c> tells which of them are new here.
+/// to apply them. A malformed one would stop the nodes there; here it only stalls the link. Pages of the log, initial
+/// copies and comparisons all pass these checks. <c>IncomingChanges.Novelty.cs</c> tells which changes are new here.
 /// </summary>
 internal static partial class IncomingChanges
 {

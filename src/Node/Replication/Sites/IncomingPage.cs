@@ -5,9 +5,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Validates the transactions of one page (a response with another site's changes) as they arrive, and collects the
-/// changes that this site lacks. A large page arrives in pieces. The link passes each to <see cref="AddAsync"/>, and
-/// proposes the collected <see cref="Chunks"/> to the local log.
+/// The first half of step 5 of <see cref="SiteLink"/>: validates the transactions of one page (a response with another
+/// site's changes) as they arrive, and collects the changes that this site lacks. A malformed change must be rejected
+/// now, because no node could apply it once it is in the local log. A large page arrives in pieces.
+/// <see cref="PageApplier"/> passes each to <see cref="AddAsync"/>, and proposes the collected <see cref="Chunks"/>.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="self">This site.</param>
@@ -28,7 +29,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         StringComparer.Ordinal
     );
 
-    /// <summary>The changes to apply, in chunks that each become one log entry.</summary>
+    /// <summary>The changes to apply, in chunks that are each applied atomically.</summary>
     public ChangeChunks Chunks { get; } = new(MaxBytes);
 
     /// <summary>The tables that they change.</summary>

@@ -3,9 +3,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Decides when, and at which revision, a newly shared table is copied from another site. The link that pulls that
-/// site's changes runs these initial copies between two pages (responses) of changes. Once its copy is complete, a
-/// table is followed: the link applies its changes. All revisions here are those of the other site.
+/// Step 4 of <see cref="SiteLink"/>: decides when, and at which revision, a newly shared table is copied from another
+/// site. That site's change log alone would not do, because it lacks the rows from before the sharing, and may be
+/// compacted. These initial copies run between two pages (responses) of changes. Once its copy is complete, a table is
+/// followed: the link applies its changes. All revisions here are those of the other site.
 /// </summary>
 /// <remarks>
 /// Example: the link follows <c>orders</c> up to revision 100, and <c>items</c> was shared at revision 120. The link
@@ -19,7 +20,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     /// </summary>
     private const int RequestsThatProveProgress = 3;
 
-    /// <summary>The copy in progress, which a later step resumes after an error; null for none.</summary>
+    /// <summary>The copy in progress, which a later call resumes after an error; null for none.</summary>
     private TableTransfer? _transfer;
 
     /// <summary>The tables whose initial copy is complete, and that neither site has unshared since.</summary>
@@ -75,7 +76,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
         await transfer.RunAsync(site, tables, GetCopyPageAsync, stop);
         _transfer = null;
 
-        // Without followed tables a lost revision does no harm: the next step starts a copy at a newer one.
+        // Without followed tables a lost revision does no harm: the next call starts a copy at a newer one.
         var hasLostRequiredRevision = transfer.IsRevisionCompacted && hasFollowedTables;
         return !hasLostRequiredRevision;
 

@@ -5,9 +5,12 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The list of recent <see cref="OriginReturn"/>s of all sites, stored in the row <c>$returns</c> of <c>$sites</c>. A
-/// return records that a restarted site has gone back to its usual origin (writer id), and from which revision it had
-/// started. If that site is later started on newer disks, the list shows it that a merge could discard its writes.
+/// Step 4 of the protection against rolled-back disks: spreads the news of restarts to all sites. It is the list of
+/// recent <see cref="OriginReturn"/>s of all sites, stored in the row <c>$returns</c> of <c>$sites</c>. A return
+/// records that a restarted site has gone back to its usual origin (writer id), and from which revision it had started.
+/// That site may later be started on another copy of its disks, with writes that the first start lacked. Those disks
+/// know nothing of the return, so only the other sites' lists can warn it that a merge could discard these writes (the
+/// last step, in <see cref="SiteRollbackDetector"/>).
 /// <para>
 /// Sites pass the list on in the head of their replication responses, and the receiver stores it before it applies any
 /// change. So a site that has a write from after a return also knows that return, even if both came through a third

@@ -3,10 +3,14 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Prevents another site's table from being merged with the local one if the two only have their name in common. The
-/// link that pulls that site's changes calls <see cref="Check"/> for each response, until the table is followed: its
-/// initial copy is complete. It calls <see cref="RecordMergeAsync"/> for each table that has passed or is followed,
-/// because the other table may merge with further sharings at any time.
+/// Prevents another site's table from being merged with the local one if the two only have their name in common.
+/// Otherwise a site that was away while a table was dropped and recreated would pour the old rows into the new table.
+/// <para>
+/// <see cref="DefinitionSync"/> calls <see cref="Check"/> before it adopts the other site's definition, as long as the
+/// table is not followed (its initial copy is not complete). After the definition it calls
+/// <see cref="RecordMergeAsync"/>, even for a followed table, because the other site's table may have merged with
+/// further ones since.
+/// </para>
 /// </summary>
 /// <remarks>
 /// A sharing is one period in which one site shares a table, and its id is called its base. A table's
@@ -47,7 +51,8 @@ internal sealed class LineageTracker(LocalSite local)
     /// <param name="self">This site's name.</param>
     /// <returns>
     /// <c>Rejection</c> is why the tables must not merge now, or null. <c>IsJoining</c> is true if the local table is
-    /// new, and the other one has already merged with further sharings. The local table then accepts the other's owner.
+    /// new, and the other one has already merged with further sharings. The local table then adopts the other's owner:
+    /// the first of its sites, where the definition is changed.
     /// </returns>
     public (string? Rejection, bool IsJoining) Check(
         AdvertisedTable advertised,
@@ -144,7 +149,8 @@ internal sealed class LineageTracker(LocalSite local)
         TableLineage remoteLineage
     )
     {
-        // Check has already judged the earlier copy, and NoCopy causes no rejection of its own.
+        // Only the lineages are compared again. Check has already judged any earlier copy, and passing NoCopy can't add
+        // a rejection.
         if (FindReasonToStayApart(advertised, localLineage, remoteLineage, copiedRemoteBase: NoCopy) is not null)
         {
             throw new LinkException(

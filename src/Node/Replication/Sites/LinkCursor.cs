@@ -63,7 +63,7 @@ internal sealed class LinkCursor(TimeProvider time)
         }
     }
 
-    /// <summary>Makes the next step continue from the stored position.</summary>
+    /// <summary>Makes the next request continue from the stored position.</summary>
     public void Rewind() => _rowRevision = 0;
 
     /// <summary>Moves past a page that was applied.</summary>

@@ -138,7 +138,8 @@ internal sealed partial record LocalSite(
 
     /// <summary>
     /// Switches this site to a later version of the merge rules. The entry has the format that introduced that version,
-    /// so that nodes which don't know those rules can't apply it. Versions 2 to 4 are numbered like page formats.
+    /// so that nodes which don't know those rules can't apply it. The versions have the same numbers as the page
+    /// formats, so the constants of those serve here.
     /// </summary>
     public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {

@@ -6,8 +6,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Removes the versions that lost a conflict, on the leader: after 30 days, and the oldest when a table has more than
-/// 100,000. It removes them through the log, and measures their age by the log's time. The versions of an unresolved
+/// When concurrent writes of a shared row conflict, the losing version is kept in <c>$conflicts</c>. That table would
+/// grow forever, so this job on the leader removes such versions after 30 days, and the oldest when a table has more
+/// than 100,000. It does so through the log, and measures their age by the log's time. The versions of an unresolved
 /// conflict have not lost, and are never removed. While the disks stay low, it also removes the lost versions that are
 /// older than the retained history, because nothing else could free their space.
 /// </summary>

@@ -6,9 +6,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Records that a site has restarted, caught up with the other sites, and returned from its <see cref="SpareOrigin"/>
-/// to its usual origin (the writer id in its writes to shared rows). All sites keep these records. They protect a site
-/// that is started twice from different copies of its disks. Each such start is called a run.
+/// Step 3 of the protection against rolled-back disks. After a restart of all its nodes, a site writes under a
+/// temporary origin (writer id, see <see cref="SpareOrigin"/>). Once it has caught up with the other sites, it returns
+/// to its usual origin, and stores this record, which all sites keep. Without it, a site that is started twice from
+/// different copies of its disks could lose writes unnoticed. Each such start is called a run.
 /// </summary>
 /// <remarks>
 /// Example: site A writes the revisions 91 to 100 while it is cut off, and dies. A second run of A starts on a snapshot
@@ -29,8 +30,8 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
     /// </summary>
     public static OriginReturn? Of(IRowReader rows, OwnSite self)
     {
-        // Find the last revision before the restart. The first leader after the restart has switched to the spare
-        // origin, but its background jobs may have written earlier. So go back to just before that leader's timeline.
+        // Find the last revision before the restart. SpareSince is the last one before the switch to the spare origin.
+        // But the leader that switched may have written other things first, so go back to just before its timeline.
         var switchRevision = self.SpareSince + 1;
         var timelineOfSwitch = rows.Timelines.Listed.LastOrDefault(listed => listed.First <= switchRevision);
         var (timeline, revision) = rows.Timelines.At(timelineOfSwitch.First - 1);

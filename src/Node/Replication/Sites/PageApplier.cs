@@ -5,17 +5,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Applies a page (one response) of another site's change log, and decides when to store the link's position: the
-/// revision of that site up to which its changes are here. The cursor in memory advances with every page. The stored
-/// position, in the local row about that site, advances only when that is worth a log entry. The other site is told the
-/// stored position, and retains its history from there on.
+/// Step 5 of <see cref="SiteLink"/>: applies a page (one response) of another site's change log, and decides when to
+/// store the link's position: the revision of that site up to which its changes are here. The cursor in memory advances
+/// with every page. The stored position, in the local row about that site, advances only when that is worth a log
+/// entry. The other site is told the stored position, and retains its history from there on. So a position that is
+/// stored too rarely keeps that site from compacting, and delays the reads here that wait for one of its writes.
 /// </summary>
 /// <remarks>
 /// Storing a position creates a revision here, which the other sites pull in turn. If each of them then stored its new
 /// position too, idle sites would write forever. So a revision that only stores positions does not count as a write,
 /// and a link normally passes it only in memory.
 /// <para>
-/// The changes are buffered in chunks, each of which becomes one log entry. Every such entry rewrites the site's row,
+/// The changes are buffered in chunks, each of which is applied atomically. Every such write rewrites the site's row,
 /// on the condition that it is unchanged. So each write returns the row with its new revision, for the next write.
 /// </para>
 /// </remarks>
@@ -60,7 +61,8 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
         var hasInvalidatedCopy = !copied.SequenceEqual(site.Copied);
 
-        // Whether the other site has made any write since the stored position. Moved says that of this page.
+        // Whether the other site has made any write since the stored position: in an earlier page, or in this one.
+        // Moved means that the page did more than store positions, and IsAwaited that a client may wait for it here.
         var hasPassedWrites = cursor.HasPassedWrites || head.Moved || head.IsAwaited;
         if (ShouldStorePage(site, head, incoming, hasPassedWrites) || hasInvalidatedCopy)
         {
@@ -154,7 +156,10 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         return (freesHistory || helpsSessions) && sharesTables && cursor.SinceStored >= _minStoreInterval;
     }
 
-    /// <summary>The two cases in which a session token needs a page that is not marked <c>IsAwaited</c>.</summary>
+    /// <summary>
+    /// A client's session token names revisions of other sites, and its read here waits until the stored positions have
+    /// passed them. A page with such a revision is normally marked <c>IsAwaited</c>. These are the two exceptions.
+    /// </summary>
     private static bool MayHelpSessions(SiteRow site, PageHead head)
     {
         // The token names a third site, whose changes arrive through the other site.

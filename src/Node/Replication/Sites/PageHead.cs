@@ -67,7 +67,8 @@ internal sealed record PageHead(
     public bool? IsIdRetired { get; init; }
 
     /// <summary>
-    /// Its <see cref="KnownReturns"/>; null for none, or if the requesting link has had them with an earlier page.
+    /// The restarts of sites that it knows of (<see cref="KnownReturns"/>); null for none, or if the requesting link
+    /// has had them with an earlier page.
     /// </summary>
     public ImmutableArray<OriginReturn>? Returns { get; init; }
 
@@ -87,8 +88,9 @@ internal sealed record PageHead(
     public ulong? Digest { get; init; }
 
     /// <summary>
-    /// Whether a session token may name one of the page's revisions. The requesting site then stores its position at
-    /// once, even if the page has nothing new for it.
+    /// Whether a client may have seen one of the page's revisions, and now waits for it at the requesting site (its
+    /// session token names it). The requesting site then stores its position at once, even if the page has nothing new
+    /// for it.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsAwaited { get; init; }

@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Sends the requests of the link that pulls another site's changes. It chooses the address and the timeout. In each
-/// page (response), it checks that the expected site has responded, and that its clock is plausible.
+/// Step 1 of <see cref="SiteLink"/>, which pulls another site's changes: sends a request, and chooses its address and
+/// timeout. It rejects a page (response) from an unexpected cluster, whose rows would otherwise be merged here. It also
+/// rejects one from a site whose clock is far ahead, whose writes would otherwise win all conflicts.
 /// </summary>
 internal sealed class PageRequests(string name, LocalSite local, SiteClient client, LinkStatus status)
 {
@@ -22,7 +23,7 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
     // Rises with each failure, so that the next attempt tries the site's next URL.
     private int _addressIndex;
 
-    // How many attempts have timed out since the link last completed a step.
+    // How many attempts have timed out since the link last handled a page without an error.
     private int _timeoutsSinceSuccess;
 
     public void NoteSuccess() => _timeoutsSinceSuccess = 0;

@@ -5,8 +5,9 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Parses and validates the table definitions that another site advertises. Every replication response (page) from that
-/// site lists all of them, so each result is cached until its text changes.
+/// The first check of <see cref="DefinitionSync"/>: parses and validates the table definitions that another site
+/// advertises, so that this site stores none that is invalid or that it only partly understands. Every replication
+/// response (page) from that site lists all of them, so each result is cached until its text changes.
 /// </summary>
 internal sealed class RemoteDefinitions
 {

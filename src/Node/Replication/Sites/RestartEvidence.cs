@@ -3,10 +3,12 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Tells a starting node whether only it has restarted, or the complete cluster. After a complete restart the disks may
-/// have been rolled back. So the first leader then chooses a new origin (the writer id in this site's writes to shared
-/// tables), and writes wait for that choice: see <see cref="SpareOrigin"/>. The origin is stored in the site's own row
-/// of <c>$sites</c>. Without evidence to the contrary, the node assumes a complete restart.
+/// Step 1 of the protection against rolled-back disks: tells a starting node whether only it has restarted, or the
+/// complete cluster. After a complete restart the disks may have been rolled back. So the first leader then chooses a
+/// new origin (the writer id in this site's writes to shared tables), and writes wait for that choice. That is step 2,
+/// <see cref="SpareOrigin"/>. Without step 1, every restart of a single node would cause that wait and another origin.
+/// The origin is stored in the site's own row of <c>$sites</c>. Without evidence to the contrary, the node assumes a
+/// complete restart.
 /// </summary>
 /// <remarks>
 /// Either of two things shows that the origin is chosen already:

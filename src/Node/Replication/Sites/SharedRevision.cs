@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Finds the revision that a session token tells other sites to wait for: the last one with a shared change, that is, a
-/// change of a shared row, a table's definition, or this site's identity. If the client moves to another site, its read
-/// waits until that site has recorded that it has replicated this revision.
+/// The first step in letting a client read its own writes at another site: finds the revision to put into its session
+/// token. That is the last one with a shared change, that is, a change of a shared row, a table's definition, or this
+/// site's identity. In the second step, a read at another site waits until <see cref="SiteProgress"/> there shows that
+/// this revision has arrived.
 /// </summary>
 /// <remarks>
 /// Example: revision 100 writes a shared row. Revision 101 is mere bookkeeping: it stores how far this site has

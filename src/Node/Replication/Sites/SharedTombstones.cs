@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
-/// row.
+/// row. Without this sweep, every deleted row would take space forever. This is the first of two steps: it finds what
+/// may go, and proposes that. <c>RowMerge</c> removes it on every node when the entry is applied.
 /// <para>
 /// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
 /// writes that B made up to the time of the delete have arrived at A. Such a write should lose to the delete, and

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Anti-entropy between two sites: compares another site's tables with the local ones, a page at a time, and merges
-/// what this site lacks. The other site does the same in the other direction.
+/// what this site lacks. The other site does the same in the other direction. <see cref="ComparisonRounds"/> decides
+/// when it runs. It finds the changes that replication has missed, which nothing else would send again.
 /// </summary>
 /// <remarks>
 /// Example: the link at site A has applied the changes of B up to revision 500. So A requests the rows of B as of
@@ -78,7 +79,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         var (page, identicalRows) = await FetchPageAsync(self, site, table, fetch);
         if (page.Head.Next == PageHead.Compacted || page.Head.Site.Id != site.Id)
         {
-            // The other site has compacted that revision, or was restored. The link's next step handles both.
+            // The other site has compacted that revision, or was restored. The link handles both at its next page of
+            // the log.
             return false;
         }
 

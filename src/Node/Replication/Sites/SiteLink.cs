@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Replicates another site's changes into this cluster, on the leader. Each step long-polls that site for the next page
-/// of its change log, and applies the page together with the link's new position, which is stored in the site's row.
+/// Replicates another site's changes into this cluster, on the leader. Each call of <c>StepAsync</c> long-polls that
+/// site for the next page (response) of its change log, and applies the page together with the link's new position,
+/// which is stored in the site's row.
 /// <para>
 /// Example: the link at site A has the position 100 for B, so it requests the changes from revision 101. The page
 /// covers 101 to 120, and its <c>Next</c> is 121. One entry at A merges the changes and stores the position 120. Writes
@@ -14,8 +15,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </para>
 /// </summary>
 /// <remarks>
-/// Here and in the link's parts, <c>self</c> is this site's identity, and <c>site</c> the local row about the other.
-/// The cursor is the position in memory. It runs ahead of the row while pages have nothing worth a log entry.
+/// Each page goes through six numbered steps: fetch it, check its head, adopt definitions, copy new tables, apply its
+/// changes, and compare rows. Here and in the link's parts, <c>self</c> is this site's identity, and <c>site</c> the
+/// local row about the other. The cursor is the position in memory. It runs ahead of the row while pages have nothing
+/// worth a log entry.
 /// </remarks>
 internal sealed class SiteLink
 {
@@ -96,7 +99,7 @@ internal sealed class SiteLink
     }
 
     /// <summary>
-    /// Handles one page. A step that ends early discards its page, and the next one requests it again.
+    /// Handles one page. If it returns early, the page is discarded, and the next call requests it again.
     /// </summary>
     private async Task StepAsync(CancellationToken stop)
     {
@@ -161,11 +164,11 @@ internal sealed class SiteLink
 
         await AdoptMovedHomesAsync(self, head, followed, stop);
 
-        // 6. Publish the link's status. Any earlier fault has ended, so only the problem, if any, is left to show.
+        // Publish the link's status. Any earlier fault has ended, so only the problem, if any, is left to show.
         _status.ReportFault(problem);
         _status.NoteApplied(head, followed, tableToCopy: replicable.Except(followed).FirstOrDefault()?.Local.Name);
 
-        // 7. Advance a comparison, if one is due.
+        // 6. Advance a comparison, if one is due.
         (self, site) = ReadSites();
         var hasStartedRound = await _comparisons.AdvanceAsync(self, site, head, followed, stop);
         _isCaughtUp = State is { Behind: 0, Copying: null } && !hasStartedRound;

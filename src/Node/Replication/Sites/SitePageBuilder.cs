@@ -12,16 +12,20 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Builds one page, the response to another site that pulls this one's changes: a head with this site's state, and a
-/// list of changes. A change usually has a record: a row's value with its versions and expiries. This file builds the
+/// list of changes. A change usually has a record: a row's value with its versions and expiries. This class is the
+/// counterpart of <see cref="SiteLink"/>, and <c>SiteChanges</c> creates one for each request. This file builds the
 /// head, and appends records in the format that the requesting site accepts. The records come from one of two sources.
 /// <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and <c>SitePageBuilder.Changes.cs</c> selects
 /// what to send of it. <see cref="TablePageReader"/> reads a table at one revision, for an initial copy or a
 /// comparison.
 /// </summary>
 /// <remarks>
-/// Three of <see cref="PageFormats"/> meet here. The requester's (<see cref="Format"/>) decides what is left out of a
-/// record. This site's own (<c>Head.Site.Format</c>) decides which expiries it replicates at all. The page's
-/// (<see cref="RequiredFormat"/>) tells the requester whether it can read the page.
+/// Sites may run different releases, so three page formats (<see cref="PageFormats"/>) matter here:
+/// <list type="bullet">
+/// <item><see cref="Format"/> is what the requester accepts. It decides what is left out of a record.</item>
+/// <item><c>Head.Site.Format</c> is what this site accepts. It decides which expiries it replicates at all.</item>
+/// <item><see cref="RequiredFormat"/> marks the page, so that a requester that can't read it stops there.</item>
+/// </list>
 /// </remarks>
 internal sealed partial class SitePageBuilder
 {

@@ -8,8 +8,10 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// A snapshot of how far this site has replicated the other sites. <c>SiteWaits</c> asks it whether all changes that a
-/// client's session has seen elsewhere have arrived. The link that pulls another site's changes stores its position in
-/// the same log entry as the rows, so a follower can tell as well as the leader.
+/// client's session has seen elsewhere have arrived. That is the second step in letting a client read its own writes at
+/// another site; in the first, <see cref="SharedRevision"/> has put a revision into its session token. Without the
+/// wait, a client that moves here could read older rows than it has already seen. The link that pulls another site's
+/// changes stores its position in the same log entry as the rows, so a follower can tell as well as the leader.
 /// </summary>
 /// <remarks>
 /// Example: a client writes at site B, and gets a session token with revision 120 of B. Its read at A may go on in
@@ -19,8 +21,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <item>A has applied all changes of a third site C, up to a point at which C had revision 120 of B. C passes on the
 /// changes of B, and reports how far it has them. That is a relayed position.</item>
 /// </list>
-/// A position names its site by the lineage: the site's first id, whose upper 32 bits are a hash of the site's name.
-/// A <see cref="SiteRow"/> has the <c>Id</c> 0 and no lineage until its site has responded for the first time.
+/// A <c>SitePosition</c> is a revision of one site, which it names by the site's lineage: the site's first id, whose
+/// upper 32 bits are a hash of the site's name. A <see cref="SiteRow"/> has the <c>Id</c> 0 and no lineage until its
+/// site has responded for the first time.
 /// </remarks>
 internal sealed class SiteProgress
 {

@@ -7,14 +7,16 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Detects that this site's disks have been swapped for another copy, and gives the site a new id. The evidence is in
-/// the head of each page (replication response) from another site, which reports what that site knows of this one.
-/// There are two cases:
+/// Part of step 2 of <see cref="SiteLink"/>: detects that this site's disks have been swapped for another copy, and
+/// gives the site a new id. Without that, the other sites would not fetch the revisions whose numbers this site uses
+/// again. The evidence is in the head of each page (replication response) from another site, which reports what that
+/// site knows of this one. There are two cases:
 /// <list type="bullet">
 /// <item>A rollback: the disks are older, and the other site has transactions that this one has lost.</item>
 /// <item>Stranded writes: the disks are newer. This site has meanwhile run on an older copy, which lacked some of the
 /// writes here, so a merge could discard those. Once a run (a start of the cluster) has caught up, it tells the other
-/// sites from which revision it started. That record is an <see cref="OriginReturn"/>, here called a return.</item>
+/// sites from which revision it started. That record is an <see cref="OriginReturn"/>, here called a return. Checking
+/// the returns is the last step of the protection against rolled-back disks.</item>
 /// </list>
 /// </summary>
 /// <remarks>

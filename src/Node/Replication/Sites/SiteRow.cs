@@ -19,8 +19,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
 /// <param name="Position">The revision of that cluster up to which its changes are here.</param>
 /// <param name="Copied">
-/// The tables whose initial copy is complete, so that the link applies their changes. If it has stopped doing so, the
-/// entry has <c>LocalBase</c> 0.
+/// The tables whose initial copy is complete, so that the link applies their changes. If the link has stopped applying
+/// a table's changes, its entry stays, with <c>LocalBase</c> 0.
 /// </param>
 /// <param name="Id">The id of the history in which <c>Position</c> counts; 0 before its first response.</param>
 /// <param name="Lineage">
@@ -48,9 +48,9 @@ internal sealed record SiteRow(
     public LinkPosition? Mark { get; init; }
 
     /// <summary>
-    /// The last <see cref="Mark"/> before the other site fell idle; null unless it is idle. An idle site writes nothing
-    /// but its own links' positions. This site reports this value to third sites in place of the rising mark. Otherwise
-    /// each stored position would make the next site store one, in an endless circle.
+    /// The last <see cref="Mark"/> before the other site fell idle; null unless it is idle. An idle site still stores
+    /// its own links' positions, so its mark keeps rising. If this site reported that mark to third sites, they would
+    /// store it, and the sites would keep each other writing forever. So this value is reported instead.
     /// </summary>
     public LinkPosition? IdleSince { get; init; }
 

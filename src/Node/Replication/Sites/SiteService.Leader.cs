@@ -5,8 +5,10 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
 /// The loops that run while this node leads: one manages the links, and three clean up. <c>_local</c> is this cluster,
-/// and <c>_links</c> has the running links by the name of their site. <c>CaughtUpHeadOf</c> returns another site's
-/// state as of the last time that all its changes had arrived here; null if they never have.
+/// and <c>_links</c> has the running links by the name of their site. <c>_identity</c> gives a new or restored site its
+/// id, <c>_origin</c> chooses the writer id after a restart, and <c>_homes</c> unblocks the rows that only this site
+/// may write. <c>CaughtUpHeadOf</c> returns another site's state as of the last time that all its changes had arrived
+/// here; null if they never have.
 /// </content>
 internal sealed partial class SiteService
 {
@@ -114,7 +116,8 @@ internal sealed partial class SiteService
         await _homes.UnblockAndTakeOverAsync(leadershipEnded);
         await _origin.ReleaseAsync(leadershipEnded);
 
-        // With --strict-homes, write once in each term, so that a restarted follower sees that the origin is chosen.
+        // With --strict-homes, write once in each term. A restarted follower then sees that the cluster has kept
+        // running, and does not block writes needlessly if it becomes the leader.
         await _origin.ShowChoiceAsync(leadershipEnded);
         Warnings.LogNew();
     }

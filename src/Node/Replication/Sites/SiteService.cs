@@ -15,7 +15,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops.</remarks>
 internal sealed partial class SiteService : IAsyncDisposable
 {
-    /// <summary>A follower may get <c>HasIdentity</c> only with the next write, so the wait is short.</summary>
+    /// <summary>
+    /// How long <see cref="GetClaimAsync"/> waits for <see cref="HasIdentity"/>. It is short, because a follower of an
+    /// idle cluster may wait in vain: it learns of the chosen origin only from the next write.
+    /// </summary>
     private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
 
     private readonly LocalSite _local;
@@ -82,10 +85,10 @@ internal sealed partial class SiteService : IAsyncDisposable
     public bool IsLeader => _local.Consensus.LedTerm != 0;
 
     /// <summary>
-    /// Whether clients may write. Other sites take a write to replace all earlier writes of its row by the same origin
-    /// (writer id). So a site that may have lost writes needs another origin first. After a restore that is its new id.
-    /// After a restart of all nodes, whose disks may have been rolled back, it is a temporary
-    /// <see cref="SpareOrigin"/>.
+    /// Whether clients may write, because this site knows under which writer id to do so. Other sites take a write to
+    /// replace all earlier writes of its row by the same writer id (origin). So a site that may have lost writes needs
+    /// another origin first. After a restore that is its new id. After a restart of all nodes, whose disks may have
+    /// been rolled back, it is a temporary <see cref="SpareOrigin"/>.
     /// </summary>
     public bool HasIdentity => _identity.Assigned.IsCompleted && _origin.IsSafe();
 
@@ -107,9 +110,10 @@ internal sealed partial class SiteService : IAsyncDisposable
     }
 
     /// <summary>
-    /// This site's newest position, to send with a forwarded write. The receiver uses it to tell this cluster from one
-    /// that runs on a copy of its disks (<see cref="SiteClaims"/>). The two have the same position until the first
-    /// write after their start, which chooses the origin. So this waits briefly for that write.
+    /// This site's newest position (its claim), to send with a write that is forwarded to another site. The receiver
+    /// uses it to tell this cluster from one that runs on a copy of its disks (<see cref="SiteClaims"/>). Just after a
+    /// start, both have the same position. They differ once the leader has written its choice of an origin, so this
+    /// waits briefly for that.
     /// </summary>
     public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
     {

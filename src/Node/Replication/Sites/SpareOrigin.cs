@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Makes this site stamp its writes with a spare origin (writer id), from a restart of the complete cluster until it
-/// has caught up with all other sites.
+/// Step 2 of the protection against rolled-back disks: makes this site stamp its writes with a spare origin (writer
+/// id), from a restart of the complete cluster until it has caught up with all other sites. Step 1 detects that restart
+/// (<see cref="RestartEvidence"/>), and step 3 records the return to the usual origin (<see cref="OriginReturn"/>).
 /// </summary>
 /// <remarks>
 /// Each write of a shared row has a stamp: its time and its origin. Other sites take a write to replace all earlier
@@ -114,7 +115,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without any
         // other site no spare origin would be chosen.
         await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
-        if (FindAcquisition() is not { } acquisition)
+        if (BuildSwitchToSpare() is not { } switchToSpare)
         {
             _ = _writesMayPass.TrySetResult();
             return;
@@ -125,7 +126,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             await HomeManager.BlockWritesAsync(local, stop);
         }
 
-        await local.WriteOriginAsync(acquisition, stop);
+        await local.WriteOriginAsync(switchToSpare, stop);
         _switchedAt = local.Time.GetTimestamp();
     }
 
@@ -138,7 +139,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         // Check the links before trying to release. In the other order, a link could catch up between the two steps,
         // and the waiting writes would needlessly pass under the spare origin.
         var endsWait = IsWaitingForSites && HasEachLinkCaughtUpOrFailed();
-        if (FindRelease() is { } release)
+        if (BuildEndOfSpare() is { } release)
         {
             await local.WriteOriginAsync(release, stop);
         }
@@ -157,7 +158,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     public async Task ShowChoiceAsync(CancellationToken stop)
     {
         var term = local.Consensus.LedTerm;
-        if (blocksHomes && IsSupported && term != _choiceShownInTerm && FindRewrite() is { } rewrite)
+        if (blocksHomes && IsSupported && term != _choiceShownInTerm && BuildRewriteOfOwnRow() is { } rewrite)
         {
             await local.WriteOriginAsync(rewrite, stop);
             _choiceShownInTerm = term;
@@ -171,7 +172,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     public Task FindLiveLeaderAsync(CancellationToken stop) =>
         blocksHomes ? _restart.FindLiveLeaderAsync(stop) : Task.CompletedTask;
 
-    private Transaction? FindRewrite()
+    private Transaction? BuildRewriteOfOwnRow()
     {
         using var rows = local.Store.Read();
         return OwnSite.Read(rows)?.ToConditionalWrite(rows);
@@ -181,7 +182,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// The transaction that switches to a new spare origin. Null if there is no other site, or if only this node has
     /// restarted.
     /// </summary>
-    private Transaction? FindAcquisition()
+    private Transaction? BuildSwitchToSpare()
     {
         using var rows = local.Store.Read();
         var (self, others) = SiteRow.ReadAll(rows);
@@ -229,7 +230,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>The transaction that ends the use of a spare origin; null if there is none, or it must stay.</summary>
-    private Transaction? FindRelease()
+    private Transaction? BuildEndOfSpare()
     {
         using var rows = local.Store.Read();
         if (OwnSite.Read(rows) is not { } self || self.Origin == self.UsualOrigin)
@@ -240,8 +241,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         // Wait for every linked site, even one that shares no table: the rollback may have erased the change that
         // shared one with it.
         var tables = SitePageBuilder.SharedTables(rows, local.Definitions).ToList();
-        var hasHeardAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
-        if (!hasHeardAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
+        var hasCaughtUpWithAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
+        if (!hasCaughtUpWithAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
         {
             return null;
         }

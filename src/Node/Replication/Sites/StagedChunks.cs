@@ -5,8 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The first chunks of a list of another site's changes that is too long for one log entry, as for a huge transaction.
-/// They wait in <see cref="SystemTables.Staged"/> until the last chunk arrives, and the list is applied atomically.
+/// Describes the staged start of a list of another site's changes that is too long for one log entry, as for a huge
+/// transaction. <see cref="LocalSite"/> cuts the list into chunks of one entry each. They wait in
+/// <see cref="SystemTables.Staged"/>, without any effect, until the entry with the last chunk applies them all.
+/// Otherwise readers would see a part of the transaction.
 /// </summary>
 /// <param name="Count">How many chunks are staged.</param>
 /// <param name="Weight">

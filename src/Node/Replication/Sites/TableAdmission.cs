@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Blocks a newly shared table from joining another site's table of the same name, if that could bring deleted rows
-/// back. The other sites accept nothing from such a table until it has joined theirs. An operator can override the
-/// block with <c>raftctl table join</c>.
+/// back. <see cref="LineageTracker"/> asks this after it has found that the two tables may merge, and before any row is
+/// copied. The other sites accept nothing from a blocked table. An operator can lift the block with <c>raftctl table
+/// join</c>.
 /// <para>
 /// Example: site B stops sharing <c>orders</c>, and keeps its rows. Then A deletes a row. If B shared its table again,
 /// its copy of that row would look like a new row, and return at A. So the join is blocked.
@@ -99,8 +100,8 @@ internal sealed class TableAdmission(LocalSite local)
             return null;
         }
 
-        // A site that merges rows like the oldest release (null) stores no lineages. Its table would always look new,
-        // and so would wait for ever.
+        // While this site still merges rows like the oldest release (MergeRulesVersion is null), it stores no lineages.
+        // Its own table would always look new, so this wait would never end.
         var storesLineages = local.MergeRulesVersion is not null;
         return storesLineages ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite) : null;
     }

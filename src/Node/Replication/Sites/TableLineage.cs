@@ -13,7 +13,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// or restored can still have a table that the others have dropped and recreated. Each sharing (a period in which one
 /// site shares a table) has an id, its base origin. A lineage lists the sharings whose rows the table has merged, and
 /// two tables are the same if their lineages have a sharing in common. The lineage's row in <c>$lineages</c> stays when
-/// the table is dropped.
+/// the table is dropped. Sites send their lineages with their table definitions, and <see cref="LineageTracker"/>
+/// compares them before a table is copied.
 /// </summary>
 /// <remarks>
 /// Example: site A shares <c>orders</c> under the base origin A1, and B copies it under B1. Both now have A1 and B1 in
@@ -133,7 +134,7 @@ internal sealed record TableLineage(
     /// edition 4, and adds it in edition 5. No message tells B that it was added again, so it needs both of two signs:
     /// <list type="number">
     /// <item>A's edition has risen by two. This alone is not enough, because two changes of columns do that too.</item>
-    /// <item>A has noticed the departure: it no longer has its copy of B1, but none, or one of B2.</item>
+    /// <item>A has noticed the departure: it now reports a copy of B2, or none, instead of one of B1.</item>
     /// </list>
     /// </remarks>
     public bool HasLeft(TableLineage other, ulong copiedByOther)

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The initial copy of tables from another site, all as of one of its revisions. It remembers its position, so it
-/// resumes after a broken connection.
+/// Runs the initial copy of tables from another site, which <see cref="InitialCopies"/> has decided on (step 4 of
+/// <see cref="SiteLink"/>). All pages (responses) are read as of one revision of that site, or the link would not know
+/// from where to follow its changes. The copy remembers its position, so it resumes after a broken connection.
 /// </summary>
 /// <remarks>
 /// If the tables are all empty here, they are filled page by page. Otherwise the rows that this site lacks are buffered
