@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class holds the gossip state that replicas exchange: the members, and the progress of the sweeps that remove
-/// tombstones. This part stores that state in the replica's folder, and loads it after a start.
+/// tombstones. This part stores that state in the replica's folder, and loads it after a start. Without that, a
+/// restarted node could accept delayed writes of deleted rows, and could not tell whether its folder is an old copy.
 /// <para>
 /// The state is stored with the id of the cluster's history. Each recovery or restore of the cluster starts a new
 /// history, and <c>nodes.HistoryId</c> is the current id. So <see cref="LoadStored"/> finds one of three cases:

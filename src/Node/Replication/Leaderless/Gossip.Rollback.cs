@@ -68,9 +68,9 @@ internal sealed partial class Gossip
         replica.Read(from: [], to: [], max: 1, maxBytes: 1).Count > 0;
 
     /// <summary>
-    /// Whether <see cref="PersistAsync"/>, having written <paramref name="stored"/>, may end <c>HasNeverMetPeer</c>: a
-    /// first frame has arrived, and its generation is on disk. If the flag ended earlier, a crash could leave a new
-    /// folder that has met a peer and is still in generation 0, which looks like a rollback.
+    /// Whether a new folder may now record that it has met another replica. <see cref="PersistAsync"/> asks after it
+    /// has written <paramref name="stored"/>. The generation from the first frame must be on disk first. Otherwise a
+    /// crash could leave a folder that has met a replica and is still in generation 0, and so looks rolled back.
     /// </summary>
     private bool IsFirstPeerContactStored(Snapshot stored) =>
         _hasReceivedFrame && local.Open().Identity.HasNeverMetPeer && ReferenceEquals(stored, _current);

@@ -31,8 +31,9 @@ internal sealed partial class Gossip(
 )
 {
     /// <summary>
-    /// When the cluster gives up a disk, that disk may still return with old rows. It is detected as outdated only once
-    /// the minimum generation has passed its own, which takes this many more generations.
+    /// A disk that the cluster has given up may return with old rows. Its node notices that they are outdated only once
+    /// the cluster's minimum generation is above the generation on that disk. That is certain after this many more
+    /// generations.
     /// </summary>
     /// <remarks>
     /// For example, a disk is given up while this node is in generation 7. A sweep may already have sent it generation

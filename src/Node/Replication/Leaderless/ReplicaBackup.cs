@@ -201,12 +201,12 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         var table = _tables[tableIndex];
         return Partitions.IsPlaced(table)
-            ? ReadPlacedAsync(table, range, UpTo(RowOptions.All), stop)
+            ? ReadPlacedAsync(table, range, SloppyReadOf(RowOptions.All), stop)
             : ReadFromVotersAsync(table, range, CountUsableReplicas(tableIndex), stop);
     }
 
     /// <summary>The options of a read that asks this many replicas, but makes do with fewer (a sloppy read).</summary>
-    private static RowOptions UpTo(int replicas) => new(R: replicas, Sloppy: true);
+    private static RowOptions SloppyReadOf(int replicas) => new(R: replicas, Sloppy: true);
 
     /// <summary>
     /// Throws unless enough replicas of a table that all voters store are usable. It waits only for enough pings, so
@@ -232,7 +232,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         // Ask every usable replica, so that the backup also has the rows that only one of them has. The voters may have
         // changed since they were pinged, so limit the count to what is valid now.
-        var options = UpTo(Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length));
+        var options = SloppyReadOf(Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length));
 
         // The read's own error is ignored, because ThrowIfTooFew decides how many replicas are enough.
         var (replicaPages, _) = await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop);

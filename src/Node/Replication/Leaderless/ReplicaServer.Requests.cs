@@ -5,9 +5,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class serves the requests that nodes send to this node's replica of the tables without a leader.
-/// ReplicaServer.cs unpacks a batch of them, and this part serves each kind. Every request has a storage key (a
-/// partition's id followed by a row's key), a number (<c>Argument</c>) and a payload (<c>Record</c>), whose meanings
-/// depend on the kind.
+/// ReplicaServer.cs unpacks a batch of them, rejects those for dropped or blocked tables, and applies the writes. This
+/// part serves the other kinds, on which quorum reads, comparisons, moves and sweeps depend. Every request has a
+/// storage key (a partition's id followed by a row's key), a number (<c>Argument</c>) and a payload (<c>Record</c>),
+/// whose meanings depend on the kind.
 /// <para>
 /// A placed table has many partitions, and its layout lists the members that own each. Any other table is a single
 /// partition, which all voters store. A sweep is the background job that removes the tombstones of deleted rows.
@@ -41,7 +42,7 @@ internal sealed partial class ReplicaServer
     /// Builds the change that removes a tombstone for a sweep. <paramref name="hash"/> is that of the tombstone. A
     /// record with another hash was written since the sweep read it, and stays.
     /// </summary>
-    private ReplicaWrite Forget(byte[] storageKey, ulong hash) =>
+    private ReplicaWrite RemoveTombstone(byte[] storageKey, ulong hash) =>
         new(
             storageKey,
             stored =>

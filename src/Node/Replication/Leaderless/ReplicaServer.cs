@@ -103,8 +103,9 @@ internal sealed partial class ReplicaServer(
 
     /// <summary>
     /// Whether a table has abandoned this node's own disk, and the node has yet to move its old rows to a file. Until
-    /// then it rejects that table's requests. It also rejects all pings, which stops the tombstone sweeps: after a few
-    /// more of those, the cluster would forget that the disk was abandoned.
+    /// then it rejects that table's requests. It also rejects the pings for any table. A tombstone sweep needs a ping
+    /// of every member, so sweeps pause. If they went on, the cluster would soon discard its list of abandoned disks,
+    /// and this node might never set the rows aside.
     /// </summary>
     private bool IsOwnDiskAbandoned(ReplicaRequestKind kind, long table) =>
         kind == ReplicaRequestKind.Ping ? services.Abandoned.BlocksAny : services.Abandoned.Blocks(table);
@@ -161,7 +162,7 @@ internal sealed partial class ReplicaServer(
             {
                 // A sweep removes a tombstone, unless the row has changed. The response is the same either way.
                 responses[at] = ReplicaResponse.Stored;
-                writes.Add(Forget(request.StorageKey, hash: request.Argument));
+                writes.Add(RemoveTombstone(request.StorageKey, hash: request.Argument));
             }
             else if (responseBytes > MaxResponseBytes)
             {

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The class polls the members for the state of their disks, and <see cref="LastReplyOf"/> returns a member's last
 /// response. This part combines those responses with the <see cref="PlacementSettings"/> in the Raft log: each member's
 /// disk id, zone and weight (its relative share of the partitions). From the result, the leader plans which members
-/// store which partitions of the placed tables.
+/// store which partitions of the placed tables. The log alone would not show that a member has lost its disk, or is low
+/// on space.
 /// </content>
 internal sealed partial class DiskMonitor
 {

@@ -137,9 +137,10 @@ internal sealed partial class DiskMonitor(LeaderlessServices services, ReplicaSe
 
     /// <summary>Polls one member, and stores its reply or the failure.</summary>
     /// <remarks>
-    /// A poll also collects layouts, because after a recovery a member's disk may have a newer one than the log. That
-    /// is a side effect of naming a table in any request: the receiver returns its layout of that table if it is newer,
-    /// and <see cref="LayoutCache"/> adopts it. The tables take turns, so a poll costs the same however many there are.
+    /// A poll also collects layouts, because after a recovery a member's disk may have a newer one than the log. No
+    /// code here reads them: the response to any request that names a table brings the member's layout if that is
+    /// newer, and <see cref="LayoutCache"/> adopts it. Each poll names the next table in turn, so that its cost does
+    /// not grow with their number.
     /// </remarks>
     private async Task PollAsync(string node, PollState member)
     {

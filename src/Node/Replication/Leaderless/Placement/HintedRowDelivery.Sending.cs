@@ -8,9 +8,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// The class delivers hinted rows: rows that this node has of partitions that other members own, as when it has stored
 /// a write for an unreachable owner. This part delivers one partition. It probes the owners, sends them the rows, and
-/// removes the rows here once all owners have them. The replica set lists the owners, each with the id of the disk to
-/// which the partition is assigned, and its <c>Version</c> rises when they change. A subset of the owners is a bit mask
-/// over their indexes.
+/// removes the rows here once all owners have them. Rows that stayed would block this node's removal, and the removal
+/// of tombstones. The replica set lists the owners, each with the id of the disk to which the partition is assigned,
+/// and its <c>Version</c> rises when they change. A subset of the owners is a bit mask over their indexes.
 /// <para>
 /// A hinted row may be older than a delete, and must not arrive after the delete's tombstone is gone. The generation
 /// prevents that: a counter that rises with each sweep of tombstones. Owners reject a row that was read in too old a
@@ -176,8 +176,9 @@ internal sealed partial class HintedRowDelivery
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition));
 
         // First record the removal. That stores the current generation, say 7, as the last in which this node had
-        // hinted rows of the partition. It also gives this node a new writer id there: a write replaces all earlier
-        // versions with the same id, so under the old id the next would replace the removed ones without seeing them.
+        // hinted rows of the partition. It also gives this node a new writer id in the partition. A write replaces all
+        // earlier versions with its writer id, so under the old id, this node's next write would erase the delivered
+        // versions unread.
         await replica.Identity.RecordRemovalAsync(partition, generation);
         await replica.ApplyAsync([
             .. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored))),
@@ -191,7 +192,8 @@ internal sealed partial class HintedRowDelivery
                 stored.Span.SequenceEqual(delivered.Record)
                 && services.ReplicasOf(partition).Version == replicaSetVersion;
 
-            // It also stays if the generation has risen to 8 meanwhile, because the recorded 7 would then be wrong.
+            // It also stays if a new generation has begun since the removal was recorded. The record would say that
+            // this node last had hinted rows in generation 7, although it still had this one in 8.
             var mayRemove = isStillDelivered && services.Gossip.State.Generation == generation;
             return mayRemove ? default : stored;
         }

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Delivers hinted rows to their owners, and then removes them here. A placed table is split into partitions, each
 /// stored by some members, its owners. A hinted row is a row on this node of a partition that it does not own. It has
-/// the row from storing it for an unreachable owner, or from having owned the partition before a move.
+/// either stored the row for an unreachable owner, or owned the partition before a move. Ordinary reads ask only the
+/// owners, so a write that is only here stays invisible until it is delivered.
 /// </summary>
 /// <remarks>
 /// For example, A, B and C own a partition, and D has stored a write for C. While C is down, D sends the row to A and B
@@ -15,12 +16,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and HintedRowDelivery.Sending.cs delivers each partition that has hinted rows.
 /// </para>
 /// <para>
-/// Usually there are none, so the search must be cheap. A pass therefore skips whatever it last found without hinted
-/// rows, as long as nothing has happened that could add some. It notices writes by the replica's write counters:
+/// Usually there are no hinted rows, so the search must be cheap. When a pass finds none, it remembers the values that
+/// could change that (the inputs), such as the replica's write counters. The search is skipped while they stay the
+/// same, at three levels:
 /// <list type="bullet">
-/// <item>No pass starts until some placed table is written, or the tables, owners or members change.</item>
-/// <item>A table is skipped until it is written, or its partitions get other owners.</item>
-/// <item>A partition of which this node had no rows at all is skipped until it is written.</item>
+/// <item>All tables (<c>_inputsWhenEmpty</c>): no pass starts until some placed table is written, or the tables, owners
+/// or members change.</item>
+/// <item>One table (<c>TableState.InputsWhenEmpty</c>): it is skipped until it is written, or its partitions get other
+/// owners.</item>
+/// <item>One partition (<c>TableState.IsStillEmpty</c>): it is skipped until it is written.</item>
 /// </list>
 /// </para>
 /// </remarks>

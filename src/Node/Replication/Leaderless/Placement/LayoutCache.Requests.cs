@@ -4,8 +4,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class caches each placed table's layout: the disks that own each of its partitions. This part passes layouts
-/// between nodes, so that none depends on its Raft log being up to date. <c>Find</c> and <c>Of</c> return a table's
-/// cached layout, and <c>Learn</c> adopts a newer one.
+/// between nodes, because a node's Raft log may be behind. Such a node would otherwise keep writing to a partition's
+/// former owners, where no read finds the rows. <c>Find</c> and <c>Of</c> return a table's cached layout, and
+/// <c>Learn</c> adopts a newer one.
 /// <para>
 /// Nodes send their requests in batches (frames), and every frame also asks for newer layouts. For example, A has
 /// version 4 of a layout, and sends a write to B, which has version 5:

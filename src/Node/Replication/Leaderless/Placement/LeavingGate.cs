@@ -73,8 +73,8 @@ internal sealed class LeavingGate(
         var why = $"{node} does not respond";
         try
         {
-            // It may have died a moment ago. If it were marked as leaving then, its removal would need an operator (see
-            // the remarks above). So first check that it responds, by asking for its disk id, which needs no table.
+            // It may have died a moment ago. Once it is marked as leaving, it no longer counts as dead until an
+            // operator says so. So first check that it responds, by asking for its disk id, which needs no table.
             ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, ReplicaRequest.NoTable)];
             var responses = await server.RequestAsync(node, probe, cancellation, PeerChannel.CopyReads);
             if (responses is null)

@@ -25,7 +25,7 @@ internal sealed class MoveLimits(TimeProvider time)
     private const int ReductionFactor = 4;
 
     /// <summary>The time for a disk to drop the rows of its cancelled moves.</summary>
-    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _backoffAfterOverflow = TimeSpan.FromSeconds(3);
 
     // How long a full disk gets no moves, at first and at most.
     private static readonly TimeSpan _firstBackoffWhenFull = TimeSpan.FromMinutes(10);
@@ -71,7 +71,7 @@ internal sealed class MoveLimits(TimeProvider time)
             }
 
             // A disk that overflows although it was limited to one move is full.
-            var backoff = before is { Moves: 1 } ? NextBackoffWhenFull(before.Backoff) : _pause;
+            var backoff = before is { Moves: 1 } ? NextBackoffWhenFull(before.Backoff) : _backoffAfterOverflow;
             _limits[disk] = new Limit(
                 Math.Max(1, Math.Min(moves, Maximum) / ReductionFactor),
                 time.GetTimestamp(),

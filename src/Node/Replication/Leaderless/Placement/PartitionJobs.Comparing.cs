@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// layout lists the disks that own (store) each partition, and a replica set is that list for one partition. Both kinds
 /// of job compare this node's rows of a partition with some of its owners (the sources), and copy those that differ:
 /// <list type="bullet">
-/// <item>A fill does it when the partition moves to this node, which so gets all its rows.</item>
+/// <item>A fill does it when the partition moves to this node. The move can't complete before that, or reads of this
+/// node would miss the older rows.</item>
 /// <item>A repair does it for an operator, so that all owners end with the same rows.</item>
 /// </list>
 /// <c>sources</c> is always a bit mask over the indexes in the replica set. <c>_stopping</c> is cancelled when the node

@@ -4,9 +4,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Runs long jobs on a partition of a placed table, whose partitions are each stored by some members (owners). A fill
-/// fetches the partition's rows when it moves to this node. A repair compares its replicas for an operator. The node
-/// that wants the job polls by repeating its <see cref="Request"/>, which <c>ReplicaServer</c> passes to
-/// <see cref="Respond"/>. <see cref="ResultOf"/> then reads the response.
+/// fetches the partition's rows when it moves to this node, which would otherwise become an owner without them. A
+/// repair compares its replicas for an operator. A job can outlast any request's timeout, so the node that wants it
+/// polls by repeating its <see cref="Request"/>, which <c>ReplicaServer</c> passes to <see cref="Respond"/>.
+/// <see cref="ResultOf"/> then reads the response.
 /// </summary>
 /// <remarks>
 /// For example, a partition moves from {A, B, C} to {A, B, D}. The leader sends D a fill request with the sources A, B
@@ -27,8 +28,9 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     private const int MaxConcurrentJobs = 4;
 
     /// <summary>
-    /// The limit for jobs with an owner that is a long round trip away. Those mostly wait, so more may run: 20. The
-    /// leader starts 32 moves at once, so some are left to keep the link busy while it commits the finished ones.
+    /// The limit of concurrent jobs, 20, if one of a partition's owners has a long round trip. Such jobs mostly wait
+    /// for the network, so more may run. It is below the 32 moves that the leader starts at once, so that some jobs are
+    /// still queued, and keep the network busy, while the leader commits the finished moves.
     /// </summary>
     private const int MaxDistantJobs = MoveLimits.Maximum * 5 / 8;
 

@@ -5,11 +5,12 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Finishes the moves of partitions, on the leader. A moving partition's layout names the disks that own it now
-/// (<c>Owners</c>) and after the move (<c>Next</c>). Each new owner is asked to fill the partition, that is, to fetch
-/// its rows from the current owners (<see cref="PartitionJobs"/>). The move is then completed, or cancelled if it can't
-/// finish. <c>diskMonitor</c> is the <see cref="DiskMonitor"/>, which polls the members for their disk ids and free
-/// space.
+/// The class moves partitions between the members' disks, on the leader. This part has the steps after a move's start.
+/// A moving partition's layout names the disks that own it now (<c>Owners</c>) and after the move (<c>Next</c>). Each
+/// new owner is asked to fill the partition, that is, to fetch its rows from the current owners
+/// (<see cref="PartitionJobs"/>). Only then is the move completed, or acknowledged writes could be lost with the former
+/// owners. A move that can't finish is cancelled, because requests need a quorum of both sets of owners while it lasts.
+/// <c>diskMonitor</c> is the <see cref="DiskMonitor"/>, which polls the members for their disk ids and free space.
 /// </content>
 internal sealed partial class PartitionMover
 {

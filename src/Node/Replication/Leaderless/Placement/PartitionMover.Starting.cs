@@ -4,9 +4,12 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The first step of a move, on the leader: choosing the partitions that get next owners beside their current ones. For
-/// example, a partition is on the disks {A, B, C}, and the planner wants it on {A, B, D}. Its layout keeps those
-/// <c>Owners</c>, and gets {A, B, D} as <c>Next</c>. D is then its fetcher: a disk that must fetch its rows.
+/// The class moves partitions between the members' disks, on the leader. This part is the first step of a move: it
+/// chooses the partitions to move, and names their next owners beside the current ones. For example, a partition is on
+/// the disks {A, B, C}, and the planner wants it on {A, B, D}. Its layout keeps those <c>Owners</c>, and gets {A, B, D}
+/// as <c>Next</c>. From then on, writes go to D too, and D is a fetcher: a disk that must fetch the older rows. If the
+/// owners changed at once, D would count for reads while it is still empty. PartitionMover.Finishing.cs has the later
+/// steps.
 /// </content>
 internal sealed partial class PartitionMover
 {

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Moves the partitions of placed tables toward the <see cref="Planner"/>'s plan, on the leader. A move has three
 /// steps: commit a layout with both the current and the next owners, have the new owners fetch the rows, and commit the
-/// next owners alone. All progress is in the Raft log, so a new leader continues from there.
+/// next owners alone. Without the first step, the new owners would miss the writes that arrive while they fetch. All
+/// progress is in the Raft log, so a new leader continues from there.
 /// </summary>
 /// <remarks>
 /// A placed table is split into partitions, and its layout says which members' disks own (store) each. This file has
@@ -41,7 +42,7 @@ internal sealed partial class PartitionMover(
     private const long DroppedTable = 0;
 
     /// <summary>The shortest time between rounds, and the longest that one waits for a poll of the members.</summary>
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _shortDelay = TimeSpan.FromMilliseconds(50);
 
     /// <summary>The time between a table's commits while moves run, and the longest time between rounds.</summary>
     private static readonly TimeSpan _betweenCommits = TimeSpan.FromSeconds(1);
@@ -76,7 +77,7 @@ internal sealed partial class PartitionMover(
             }
 
             // A round polls every pending move, so rounds over many tables are further apart.
-            var pause = _pause * Math.Ceiling((double)busyTables / TablesAtOnce);
+            var pause = _shortDelay * Math.Ceiling((double)busyTables / TablesAtOnce);
             await Task.Delay(pause < _betweenCommits ? pause : _betweenCommits, services.Time, stop);
         }
     }
@@ -160,7 +161,7 @@ internal sealed partial class PartitionMover(
     private async Task PollMembersAsync(CancellationToken stop) =>
         await diskMonitor
             .RefreshAsync()
-            .WaitAsync(_pause, services.Time, stop)
+            .WaitAsync(_shortDelay, services.Time, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Whether none of a table's partitions is moving, and no move can start.</summary>

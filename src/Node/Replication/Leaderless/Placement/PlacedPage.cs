@@ -103,8 +103,9 @@ internal sealed class PlacedPage(
     /// Whether the pages so far fit the reserved memory, which <c>TryCover</c> enlarges if the budget allows.
     /// </summary>
     /// <remarks>
-    /// <c>TryCover</c> takes the length of one page, and reserves for two such pages and their merge. Here more nodes
-    /// may respond, so the total is split in two: four pages of 1 MiB are covered as two of 2 MiB.
+    /// A reservation is made for a read of two replicas: <c>TryCover</c> takes the length of one page, and reserves for
+    /// two such pages and their merge. Here more nodes may respond, so it gets half of the total. Four pages of 1 MiB
+    /// count as two of 2 MiB.
     /// </remarks>
     private bool FitsMemory(RecordReservation? reservation)
     {

@@ -5,10 +5,11 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// <c>raftctl backup load</c>. A placed table is spread over the members, so its rows may not fit on the single node of
-/// a restore, which can leave them out. Such a table rejects requests until they are loaded from the same backup, whose
-/// time is stored in the table's layout (<see cref="TableLayout.AwaitedBackup"/>). The command sends the rows in
-/// batches, and each goes through <c>RejectBackup</c> and then <c>LoadAsync</c>.
+/// The class runs the operations on placed tables, which are spread over the members. This part is <c>raftctl backup
+/// load</c>, the last step of a restore. A restore starts with a single node, on which those tables' rows may not fit,
+/// so it can leave them out. Such a table would look empty, and therefore rejects requests until its rows are loaded
+/// from the same backup. That backup's time is stored in the table's layout (<see cref="TableLayout.AwaitedBackup"/>).
+/// The command sends the rows in batches, and each goes through <c>RejectBackup</c> and then <c>LoadAsync</c>.
 /// </content>
 internal sealed partial class Placement
 {

@@ -5,10 +5,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class runs the operations on placed tables, whose layouts say which disks store each of their partitions. This
-/// part is <c>--accept-loss</c>: an operator lets a table continue without disks that are gone. A table's id is
-/// <c>table.Created</c>, the revision that created it. A partition's <c>Owners</c> store it now, and its <c>Next</c>
-/// owners after a move. <c>admin</c> probes given disks, <c>diskMonitor</c> polls all members for the disks that they
-/// have now, and <c>Settings</c> has their zones and weights.
+/// part is <c>--accept-loss</c>: an operator lets a table continue without disks that are gone. Until then, a partition
+/// that has lost most of its owners reaches no majority, and can't move either. A table's id is <c>table.Created</c>,
+/// the revision that created it. A partition's <c>Owners</c> store it now, and its <c>Next</c> owners after a move.
+/// <c>admin</c> probes given disks, <c>diskMonitor</c> polls all members for the disks that they have now, and
+/// <c>Settings</c> has their zones and weights.
 /// </content>
 internal sealed partial class Placement
 {
@@ -130,8 +131,8 @@ internal sealed partial class Placement
             ),
         ];
 
-        // A loss abandons every disk of its node except this one: the new disk with which the node may already be back.
-        // The id is 0 if there is none.
+        // The node may already be back with a new, empty disk. The loss names that one, so that it is not abandoned
+        // too. The id is 0 if there is none.
         ulong NewDiskOf(string node) => respondingDisks.FirstOrDefault(disk => disk.Node == node).Id;
     }
 

@@ -4,11 +4,11 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// A placed table is split into partitions, and its layout lists the members' disks that own each. This part builds the
-/// first layout of a new table, and changes the settings from which <see cref="PartitionMover"/> plans moves: the
-/// members' zones and weights (their relative shares of the partitions), and the pause. <c>Settings</c> are those in
-/// the Raft log, and <c>diskMonitor</c> is the <see cref="DiskMonitor"/>, which polls the members and remembers what
-/// they have reported.
+/// The class runs the operations on placed tables. Such a table is split into partitions, and can't store a row until a
+/// layout lists the members' disks that own each. This part builds the first layout of a new table, and changes the
+/// settings from which <see cref="PartitionMover"/> plans moves: the members' zones and weights (their relative shares
+/// of the partitions), and the pause. <c>Settings</c> are those in the Raft log, and <c>diskMonitor</c> is the
+/// <see cref="DiskMonitor"/>, which polls the members and remembers what they have reported.
 /// </content>
 internal sealed partial class Placement
 {
@@ -45,7 +45,8 @@ internal sealed partial class Placement
         return Array.TrueForAll(plan, HasMajorityOfKnownDisks) ? TableLayout.First(services.Options.Epoch, plan) : null;
 
         // A member that has never responded has a placeholder as its disk id. Its responses will not match that id, so
-        // it counts for no quorum until a move has corrected the layout. With n = 3, two owners must be known.
+        // it counts for no quorum until a move has corrected the layout. The known disks alone must therefore be a
+        // majority: 2 of 3.
         bool HasMajorityOfKnownDisks(ImmutableArray<Disk> owners) =>
             owners.Count(disk => disk.Id != Disk.UnknownId) > n / 2;
     }

@@ -25,7 +25,7 @@ internal sealed partial class Placement(
 )
 {
     // The delay before a retry, and the margin beyond a poll's own timeout.
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _shortDelay = TimeSpan.FromMilliseconds(50);
 
     /// <summary>The last result of <see cref="Count"/>, so that a scrape of an idle node walks no partitions.</summary>
     private volatile CachedCounts? _counts;
@@ -76,7 +76,7 @@ internal sealed partial class Placement(
         if (diskMonitor.Obstacles() is [])
         {
             await refreshing
-                .WaitAsync(DiskMonitor.ResponseTimeout + _pause, services.Time, stop)
+                .WaitAsync(DiskMonitor.ResponseTimeout + _shortDelay, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -249,7 +249,7 @@ internal sealed partial class Placement(
                 return true;
             }
 
-            await Task.Delay(_pause, services.Time, stop);
+            await Task.Delay(_shortDelay, services.Time, stop);
         }
 
         return false;

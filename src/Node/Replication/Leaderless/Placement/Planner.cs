@@ -32,7 +32,9 @@ internal sealed class Planner
     private readonly SortedSet<int>[] _partitionsOfMember;
     private readonly List<List<int>> _ownersOfPartition = [];
 
-    /// <summary>For each member, the partitions, first those that prefer it most. It is built on first use.</summary>
+    /// <summary>
+    /// For each member, all partitions in the order of its <see cref="RankOf"/> for them; built on first use.
+    /// </summary>
     private readonly int[]?[] _rankedPartitions;
 
     /// <summary>The hash of the table's name, which makes each table rank the members differently.</summary>
@@ -87,7 +89,10 @@ internal sealed class Planner
     /// </summary>
     private bool IsSparse => _ownersOfPartition.Count * Replicas < _members.Length;
 
-    /// <summary>A hash that orders a partition's preference for members, as in rendezvous hashing.</summary>
+    /// <summary>
+    /// A hash that gives each partition its own fixed order of the members, as in rendezvous hashing. It breaks ties
+    /// between equally loaded members: the lowest rank is preferred.
+    /// </summary>
     public static ulong Rank(long partition, string node) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node), partition);
 
@@ -102,8 +107,8 @@ internal sealed class Planner
         FillGaps();
         while (MoveOne())
         {
-            // A replica moves only if its receiver ends up less loaded than its giver was, or equally loaded and ranked
-            // first. So the loop can't oscillate.
+            // Each move either evens out the loads, or keeps them and goes to a member with a lower rank. So no replica
+            // moves back, and the loop ends.
         }
 
         return
@@ -196,7 +201,9 @@ internal sealed class Planner
         return false;
     }
 
-    /// <summary>Of the giver's partitions that the zones allow, the one that prefers the receiver most.</summary>
+    /// <summary>
+    /// Of the giver's partitions that fit the receiver, the one for which the receiver has the lowest rank.
+    /// </summary>
     private int BestToMove(int giver, int receiver)
     {
         var ranked = _rankedPartitions[receiver] ??= [
@@ -224,8 +231,9 @@ internal sealed class Planner
             return true;
         }
 
-        // In a sparse table every move is such a swap, of the loads 1 and 0, so a new member would never get a share
-        // of those tables. There the rank decides, which is the same for all partitions.
+        // In a sparse table (see IsSparse), a move to an idle member only swaps the loads 1 and 0. By the rule above, a
+        // new member would never get a replica of such a table. So on a tie, the member with the lower rank gets it. A
+        // sparse table has the same ranks for all partitions, so that of partition 0 will do.
         var isTieWithEmptyReceiver =
             _partitionsOfMember[receiver].Count == 0 && LoadWithOneMore(receiver) <= Load(giver);
         return IsSparse && isTieWithEmptyReceiver && RankOf(receiver, partition: 0) < RankOf(giver, partition: 0);

@@ -125,8 +125,9 @@ internal sealed partial class LeaderlessRows
             return null;
         }
 
-        // ConflictOpen promises that nothing was done. That would be wrong for a put that a browser has resent, if its
-        // first attempt made one of these versions. So VersionedWrite rejects that one later, with an unknown outcome.
+        // ConflictOpen promises that the write did nothing. But a browser may have resent this put, and one of these
+        // versions may be from its first attempt. Such a put passes here, and VersionedWrite rejects it as a possible
+        // retry.
         return MayBeResentPut(write) ? null : new RowOutcome.ConflictOpen(liveVersions);
     }
 
@@ -149,8 +150,9 @@ internal sealed partial class LeaderlessRows
         && Tombstones.Latest(context.Seen) > services.Gossip.State.TimestampFloor;
 
     /// <summary>
-    /// Whether a retry could undo a write that followed its first attempt. It can't if the row already has the
-    /// requested state. <paramref name="record"/> is the row encoded, to compare with what that attempt has read.
+    /// Whether a retry could undo a write that followed its first attempt. That is harmless if the row already has the
+    /// requested state. <paramref name="record"/> is <paramref name="row"/> in encoded form, which is compared with
+    /// what the first attempt has read.
     /// </summary>
     private bool MayUndoLaterWrite(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {

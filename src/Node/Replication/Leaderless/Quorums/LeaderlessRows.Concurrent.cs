@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// The class coordinates the requests for single rows of tables without a leader. A write reads its row from a quorum,
 /// builds the new record, and sends that to a quorum. This part is the middle step, for a table that keeps concurrent
-/// versions or merges their columns.
+/// versions or merges their columns. Here the new record is stored in the local replica before it is sent. Otherwise
+/// this node's next write of the row could erase this one unread.
 /// </content>
 internal sealed partial class LeaderlessRows
 {
@@ -18,11 +19,11 @@ internal sealed partial class LeaderlessRows
     /// then sends it to the others.
     /// </summary>
     /// <remarks>
-    /// The local replica comes first, even on a learner, because this node must always find its own earlier writes. A
-    /// record's version vector has the latest write of each writer id (origin), which covers all its earlier ones. A
-    /// merge drops the versions that a record covers but lacks. Example: this node A wrote a version at time 5 only to
-    /// other replicas, and does not find it at time 9. Its new record has the vector {A: 9} and lacks that version, so
-    /// the others would drop it, although no client has read it.
+    /// A version carries its writer's id (origin), and a record's version vector has the time of each origin's latest
+    /// write. The vector {A: 9} claims that the record knows all of A's writes up to time 9, so a merge treats those
+    /// that it lacks as replaced. Suppose that this node, A, had sent a version at time 5 without storing it, and did
+    /// not find it at time 9. The other replicas would drop that version, although no client has read it. So even a
+    /// node that is no replica of the row stores its own writes.
     /// </remarks>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="records">What the read phase's quorum returned.</param>
@@ -88,9 +89,10 @@ internal sealed partial class LeaderlessRows
     /// written (<see cref="Witnesses"/>) have responded. Meanwhile it uses a temporary origin.
     /// </summary>
     /// <remarks>
-    /// An older copy lacks some of the node's own writes, which a version with the usual origin would replace unread,
-    /// as described above. Even a majority read can miss them: a write that was on A and B is missed by a read of C and
-    /// the rolled-back A. Temporary origins are not used always, because each one stays in the row's version vector.
+    /// An older copy lacks some of the node's own writes. A new version with the usual origin would claim to know
+    /// those, and so erase them on the other replicas. Even a majority read can miss them: a write that was on A and B
+    /// is missed by a read of C and the rolled-back A. Temporary origins are not used always, because each one stays in
+    /// the row's version vector.
     /// </remarks>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey)
     {

@@ -6,7 +6,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class coordinates the requests for single rows of tables without a leader. This part runs a request that changes
-/// only a row's TTL.
+/// only a row's TTL. A put could do that too, but would write the value again, and so could undo a concurrent write.
+/// This keeps the row's versions, and changes only their expiry. The phases that it calls are in
+/// <c>LeaderlessRows.Phases.cs</c>, and the checks in <c>LeaderlessRows.Checks.cs</c>. A record is the stored form of a
+/// row.
 /// </content>
 internal sealed partial class LeaderlessRows
 {

@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// The class coordinates the requests for single rows of tables without a leader. This part has the steps that contact
 /// other replicas. Every request starts with the read phase. A write continues with the write phase, and a read with
-/// read repair. <c>quorums</c> sends the requests of each step, and counts the responses.
+/// read repair, without which a later read could return an older value. <c>quorums</c> sends the requests of each step,
+/// and counts the responses.
 /// <para>
 /// A record is the stored form of a row. A sloppy request makes do with fewer replicas than its quorum if the others
 /// are unreachable. In a table that only some members store (a placed one), it may also use other members, the
@@ -118,8 +119,9 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Whether the table is dropped, and may have been so before the write. Without a majority, all replicas that have
-    /// accepted the write may just not have known of the drop yet.
+    /// Whether the write may have come after the drop of its table, and so must not be acknowledged. For example, a
+    /// table is dropped, and only C has not heard of that. C accepts a write with w=1, which nobody can ever read. A
+    /// write that a majority has accepted is safe, because a drop is confirmed only once a majority rejects the table.
     /// </summary>
     private bool MayHaveFollowedDrop(Table table, in QuorumWriteResult result) =>
         result.Acknowledged < result.Quorum.ReplicaSet.Majority && services.Tables.IsDropped(table.Created);
@@ -147,8 +149,8 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Repeats a write of a departing voter until a second replica has it, if one is reachable. Returns how many have
-    /// it.
+    /// Repeats the write with w=2 if a second replica is reachable, so that the row survives this node's removal.
+    /// Returns how many replicas have it.
     /// </summary>
     private async ValueTask<int> WriteToSecondReplicaAsync(
         LocalReplica replica,

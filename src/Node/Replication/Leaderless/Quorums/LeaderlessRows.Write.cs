@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// steps (changes of single columns, in a table that merges concurrent writes column by column). It reads the row from
 /// a quorum, builds a version that is later than all that it found, and writes that to a quorum. For example, with the
 /// replicas A, B and C, it finds the times 5 on A and 7 on B. It stamps its version later than 7, sends it to all
-/// three, and responds once two have stored it.
+/// three, and responds once two have stored it. Without the read, a node whose clock shows 6 would acknowledge a write
+/// that loses to the older one from time 7.
 /// <para>
 /// A record is the encoded form of a row. A context is a token from the client's last read, which names the versions
 /// that its write replaces. A sloppy request makes do with fewer replicas than its quorum if the others are down. The
@@ -100,7 +101,8 @@ internal sealed partial class LeaderlessRows
         StampedWrite stamped;
         if (table.Definition.Conflicts == ConflictRule.Newest)
         {
-            // The new version replaces the row. It must also be later than every tombstone that was cleaned up.
+            // The new version replaces the row. It must also be later than every tombstone that was cleaned up
+            // (TimestampFloor), or it would lose on a replica that still has one. Origin is this node's writer id.
             stamped = write.Replace(row, replica.Origin, floor: services.Gossip.State.TimestampFloor);
         }
         else
@@ -163,8 +165,8 @@ internal sealed partial class LeaderlessRows
     /// </summary>
     private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records)
     {
-        // With a majority, the read phase has found every write that a majority stored. It is not enough that so many
-        // happened to respond: a request that needs fewer also counts a local replica that has lost writes.
+        // A read of a majority finds every write that a majority has stored. The request must also have required a
+        // majority. Otherwise its responses may include a local replica that has lost writes.
         var replicaSet = records.Quorum.ReplicaSet;
         return write with
         {
@@ -213,8 +215,9 @@ internal sealed partial class LeaderlessRows
             return true;
         }
 
-        // An operator has let the cluster continue without some disk, which may return with a version that no replica
-        // knows. Where the newest version wins, a tombstone defeats that. Under other rules it would survive anyway.
+        // An operator has let the cluster continue without some disk, which may return with a version of this row.
+        // Where the newest version wins, a tombstone written now keeps that version from reappearing. Other tables
+        // would keep it as a concurrent version, so a tombstone would not help.
         return delete.Table.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn;
     }
 

@@ -42,9 +42,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     }
 
     /// <summary>
-    /// Whether a put or a patch sets the sum columns to the given values. Otherwise it adds the difference between the
-    /// given value and the one that was read, so that concurrent additions survive. Adding would give a wrong sum in
-    /// the two cases below.
+    /// How a put or a patch changes a sum column. Normally it adds the difference between the given value and the one
+    /// that was read, so that concurrent additions survive. In the two cases below that would give a wrong sum, so it
+    /// assigns the given value instead.
     /// </summary>
     private bool AssignsSums => IsPossiblyRetriedPut || IsPlainOverwrite;
 
@@ -62,8 +62,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     private bool IsPlainOverwrite => write.HasMajority && write.MergedRowContext is null;
 
     /// <summary>
-    /// A head with an unknown creation time, one write, and no expiry. Only the older format needs it: there a delete
-    /// replaces the row's single head, so a concurrent update that survives the delete is shown with this one.
+    /// The metadata that a delete leaves in the older format: an unknown creation time, one write, and no expiry. That
+    /// format has only one head for the row, which the delete must overwrite. If a concurrent update survives the
+    /// delete, clients see the row with this head.
     /// </summary>
     private static ReplicaValue NeutralHead => new(Created: 0, Writes: 1, TtlMs: 0, Value: default);
 
@@ -134,9 +135,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     {
         var head = write.BuildHead(before, stamp);
 
-        // Steps without a TTL keep the row's expiry, and must also keep the time at which it was set. Of two concurrent
-        // expiries, the one that was set later wins. With their own time, the steps would undo a concurrent change of
-        // the TTL.
+        // Of two concurrent expiries, the one that was set later wins. Steps without a TTL only inherit the row's
+        // expiry, so they also inherit the time at which it was set. Otherwise the old expiry would count as set now,
+        // and undo a concurrent change of the TTL.
         var inheritsExpiry = before is not null && write.Request is { Steps: not null, TtlMs: null };
         return inheritsExpiry && write.Request.MayUseBranches
             ? head with

@@ -6,9 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class runs the quorum phases of requests to tables without a leader, and this part is the write phase. It sends
-/// a record to every owner of the row, and waits until enough have it on disk. A sloppy write makes do with fewer if
-/// owners are unreachable. In a placed table, which only some members store, it then also goes to other members, the
-/// stand-ins.
+/// a record to every owner of the row, and waits until enough have it on disk. If the client got its response sooner, a
+/// later quorum read could miss the write. A sloppy write makes do with fewer if owners are unreachable. In a placed
+/// table, which only some members store, it then also goes to other members, the stand-ins.
 /// <para>
 /// A replica set lists the nodes that own a row's partition, now or after a pending move. Each has an index in that
 /// list, and a subset of them is a bit mask. <c>LocalIndex</c> is this node's; -1 if it is no owner.
@@ -120,15 +120,17 @@ internal sealed partial class Quorums
         var hasReadSameOwners = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version;
         var usableRead = hasReadSameOwners ? read : null;
 
-        // Queue the local write first, because repairs read the record from here. If another replica misses the write,
-        // this node remembers only the row's key, and later sends what it has stored. If another replica acknowledges
-        // the write and then loses its disk, it gets the row back from the others, including this one.
+        // Queue the local write first, because two kinds of repairs read the row from this replica. A replica that
+        // misses the write is later sent the local record. One that acknowledges it and then loses its disk is refilled
+        // from the other replicas, including this one.
         WriteLocally(round, quorum.ReplicaSet.LocalIndex, replica, write, usableRead);
         SendToOthers(round, quorum, write, usableRead);
         return round;
     }
 
-    /// <summary>Summarizes a round in which the replicas in the mask <paramref name="succeeded"/> stored it.</summary>
+    /// <summary>
+    /// Builds a round's result. <paramref name="succeeded"/> is the mask of the replicas that have the record.
+    /// </summary>
     private static QuorumWriteResult ResultOf(Quorum quorum, ulong succeeded)
     {
         // During a move, a write needs a quorum of both the present and the next owners, and Count reports the worse of

@@ -4,10 +4,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// The two quorum phases from which <see cref="LeaderlessRows"/> builds its requests: reading a row's records from the
-/// replicas (this file), and writing a record to them (<c>Quorums.Write.cs</c>). A phase starts over if the row's
-/// owners, the members that store it, changed while it ran. A sloppy request makes do with fewer replicas than its
-/// quorum if the others are unreachable. In a placed table, which only some members store, it then also turns to other
-/// members (<see cref="StandIns"/>).
+/// replicas (this file), and writing a record to them (<c>Quorums.Write.cs</c>). Majorities overlap, so a read of a
+/// majority finds every write that a majority has stored. That holds only among the same owners (the members that store
+/// the row), so a phase starts over if they changed while it ran. A sloppy request makes do with fewer replicas than
+/// its quorum if the others are unreachable. In a placed table, which only some members store, it then also turns to
+/// other members (<see cref="StandIns"/>).
 /// </summary>
 /// <param name="handOff">Remembers the writes that a replica has missed, and sends them later.</param>
 internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff handOff)

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Reserves memory for the large records that one request works on. A small request may name a row of many MiB, so the
-/// budget for bodies does not limit this. A node that lacks the row learns its length from the first response. If no
-/// more memory is available then, the request releases what it has, queues for a larger reservation, and reads again.
+/// Reserves memory for the large records that one request works on. A record is the stored form of a row of a table
+/// without a leader. A tiny request may read one of many MiB, so the budget for request bodies does not prevent running
+/// out of memory here. A node that lacks the row learns its length from the first response. If no more memory is
+/// available then, the request releases what it has, queues for a larger reservation, and reads again.
 /// </summary>
 /// <remarks>
 /// For example, the local record has 1 MiB, so 3 MiB are reserved. A response of 2 MiB is still accepted. For one of

@@ -7,9 +7,11 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Sends a frame (a batch of requests) to the other replica, and handles its responses, its delay or its failure. Each
-/// request has a waiter, which receives its response. A frame may be repeated after later ones, so no request relies on
-/// their order. The other node counts as down for a few seconds after a failed attempt.
+/// The class queues the requests to one other replica. This part sends a frame (a batch of them), and handles its
+/// responses, its delay or its failure. Without the reports of delays, a read would wait for a silent replica until the
+/// timeout, although another could respond. Each request has a waiter, which receives its response. A frame may be
+/// repeated after later ones, so no request relies on their order. The other node counts as down for a few seconds
+/// after a failed attempt.
 /// <para>
 /// ReplicaQueue.cs queues the requests in <c>_waiting</c>, and calls <c>Send</c>. Its <c>DequeueFrame</c> moves the
 /// next frame to <c>_inFlight</c>, or returns null if none may go yet. <c>_isDue</c> says that the waiting requests

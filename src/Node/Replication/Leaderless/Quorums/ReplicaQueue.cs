@@ -5,16 +5,18 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Batches the requests to one other replica on one channel (a connection for one kind of traffic). A frame is one
-/// message with a batch of requests. The requests that arrive while a frame is in flight share the next one. Usually
-/// that waits until the first has its response, but over a connection with a long round trip, <see cref="Pacing"/> lets
-/// several overlap. This file has the queue, and decides when a frame is due. <c>ReplicaQueue.Sending.cs</c> sends the
-/// frames, and notices when the other node is late or down.
+/// Batches the requests to one other replica on one channel (a connection for one kind of traffic). Without batching,
+/// each write would cost the receiver a message and a sync of its own. A frame is one message with a batch of requests.
+/// The requests that arrive while a frame is in flight share the next one. Usually that waits until the first has its
+/// response, but over a connection with a long round trip, <see cref="Pacing"/> lets several overlap. This file has the
+/// queue, and decides when a frame is due. <c>ReplicaQueue.Sending.cs</c> sends the frames, and notices when the other
+/// node is late or down.
 /// </summary>
 /// <remarks>
-/// A request goes through three stages. It waits, so that others can join it: for <c>_linger</c>, or for
-/// <c>_backoff</c> if the node is down. An urgent request to a node that is up ends that wait for all. Then it is due,
-/// and waits only for the frames before it. Then it is in flight, until its waiter gets the response.
+/// A request goes through three stages. First it waits for others to share its frame: for <c>_linger</c>, or for
+/// <c>_backoff</c> if the node is down. An urgent request (one that a caller is waiting for) skips the linger, and
+/// takes the waiting ones along. Second, it is due, and waits only for the frames before it. Third, it is in flight,
+/// until its <see cref="IReplicaWaiter"/> gets the response.
 /// </remarks>
 internal sealed partial class ReplicaQueue
 {

@@ -104,12 +104,13 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var payload = EncodeAnnouncement(attempt, arrivedAt);
         var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, Argument: 0, payload);
 
-        // The announcement is sent for two purposes, and a replica may get it twice, which is harmless. First, every
-        // replica is to reject the earlier attempts. Nothing waits for that.
+        // The announcement is sent twice, which is harmless. First it goes to every replica, so that each rejects the
+        // earlier attempts. Nothing waits for that.
         NotifyAllInBackground(table, quorum, request);
 
-        // Second, a quorum is to tell what they know of those attempts. ReadRound collects the responses, which it
-        // calls records. The local one always counts: it comes from the AttemptLog, not from rows that may be lost.
+        // Then it goes to a quorum, whose responses say what they know of those attempts. ReadRound collects them as if
+        // they were a row's records. The local response counts even if this replica has lost rows, because it comes
+        // from the AttemptLog.
         var localResponse = services.Local.Attempts.Announce(payload);
         var round = new ReadRound(quorum, services.Peers, request, localResponse);
         round.Start(localCounts: true);
@@ -221,7 +222,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     }
 
     /// <summary>
-    /// Whether only the age that the client reported keeps this retry from undoing a later write.
+    /// Whether the check for a later write must rely on the client's age, for lack of better evidence.
     /// <paramref name="announced"/> is the retry with what the replicas have added to it.
     /// </summary>
     /// <remarks>
@@ -238,8 +239,8 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
             return true;
         }
 
-        // If the client has sent the row's revision from before its first attempt, that reveals any later write. And a
-        // retry without an age can't depend on it.
+        // The client's revision of the row, from before its first attempt, is better evidence than the age. Without an
+        // age there is nothing to warn of.
         if (announced.Revision is not null || announced.AgeMs is null)
         {
             return false;

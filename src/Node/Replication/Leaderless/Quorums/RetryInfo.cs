@@ -28,7 +28,7 @@ internal enum RetryKind
 /// For example, a client puts x=1, and the response is lost. Another client then puts x=2. A blind retry of the first
 /// put would bring x=1 back. So the retry is rejected if the row may have been written since the first attempt.
 /// </remarks>
-/// <param name="Kind">Whether there were any.</param>
+/// <param name="Kind">Whether the write had earlier attempts.</param>
 internal sealed record RetryInfo(RetryKind Kind)
 {
     /// <summary>A higher age counts as this one (a year), so that computing with it can't overflow.</summary>
@@ -147,8 +147,8 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// </summary>
     /// <remarks>
     /// Example: the first attempt found a row that was last written at 10:00, and now its last write is from 10:05.
-    /// That write came after the attempt's read, unless the attempt just missed it. There are two ways to rule that
-    /// out: the attempt read a majority, or the client's age shows that it had started by 10:05.
+    /// That write may also have existed already, on replicas that the attempt did not read. Either of two facts rules
+    /// that out: the attempt read a majority, or the client's age shows that it had started by 10:05.
     /// </remarks>
     public bool IsCertainlyOvertaken(RowVersions row, long now)
     {

@@ -95,7 +95,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// Resolves a number for a partition that still has more owners than its table's n, because it has yet to move. A
     /// number that means all or a majority of n must mean all or a majority of those owners, or reads and writes might
     /// not overlap. For example, with n lowered from 5 to 3, w=3 needs all 5 owners, w=2 needs 3, and w=1 needs 1. With
-    /// n=1, the number 1 means both, and needs only a majority, because two majorities already overlap.
+    /// n lowered to 1, w=1 could mean either all or a majority. It counts as a majority, which is enough to overlap.
     /// </summary>
     private static int ResolveAfterNWasLowered(int count, int n, int owners)
     {

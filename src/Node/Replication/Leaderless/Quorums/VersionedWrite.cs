@@ -38,8 +38,8 @@ internal readonly record struct VersionedWrite(
 )
 {
     /// <summary>
-    /// A write that was delayed for more than this many microseconds is stamped with its start time, so that it loses
-    /// to the writes that overtook it.
+    /// If more than this many microseconds pass between a write's read and its stamp, it has stalled. It is then
+    /// stamped with the time of its read, so that it loses to the writes that other clients made meanwhile.
     /// </summary>
     private const long MaxDelayMicroseconds = 100_000;
 
@@ -116,7 +116,7 @@ internal readonly record struct VersionedWrite(
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
         var time = ChooseTimeAfter(latest);
 
-        // The exception is a stored row with the maximum time, for which latest + 1 overflows.
+        // No later time exists if the stored row has long.MaxValue, so the check exempts that case.
         Invariant.Holds(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
 
 #if CHAOS

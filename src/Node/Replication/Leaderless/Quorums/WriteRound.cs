@@ -4,19 +4,19 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Collects the acknowledgements of one write to a row's replicas. The base class counts them, and completes the task
-/// on which the request waits.
+/// The write phase of one request: collects the acknowledgements from a row's replicas, for <c>Quorums</c>. The base
+/// class counts them, and completes the task on which the request waits.
 /// </summary>
 /// <remarks>
 /// It has three more duties:
 /// <list type="bullet">
 /// <item>For a replica that rejects the write or does not respond, it leaves a hint: a note to send the row
 /// later.</item>
-/// <item>With w=1 it waits for the local replica, if there is one, so that r=1 on this node finds the write. Without
-/// one, <c>LocalIndex</c> is -1, which equals <c>NoReplica</c>.</item>
-/// <item>It reports isolated writes: those that may be acknowledged although they reach no majority. The majority may
-/// have dropped the table, unknown to this node. <see cref="IsolatedWrites"/> then saves their rows to a file, so that
-/// the drop does not discard writes that came after it.</item>
+/// <item>With w=1 it waits for the local replica (<c>requiredReplica</c>), so that a read with r=1 on this node finds
+/// the write. If this node is no replica, <c>LocalIndex</c> is -1, and none is required.</item>
+/// <item>It reports isolated writes: those that may be acknowledged without a majority. For example, this node is cut
+/// off and accepts a put with w=1, after the others have dropped the table. <see cref="IsolatedWrites"/> saves such
+/// rows to a file when the node learns of the drop.</item>
 /// </list>
 /// </remarks>
 /// <param name="quorum">The quorum that is required.</param>

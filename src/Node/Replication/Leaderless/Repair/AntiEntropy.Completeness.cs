@@ -3,9 +3,10 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class compares this node's replica with the others, and copies the rows that differ. This part concludes from
-/// the finished comparisons what this replica is certain to have, for the tables that all voters store. That decides
-/// whether the voters may change, and the replica's <see cref="Completeness"/>:
+/// The class compares this node's replica with the others, and copies the rows that differ. This part is the step after
+/// a comparison, for the tables that all voters store. It concludes which writes this replica is certain to have. A
+/// replica that counted for reads too early, as after the loss of its disk, could hide an acknowledged write. The
+/// conclusion decides whether the voters may change, and the replica's <see cref="Completeness"/>:
 /// <list type="bullet">
 /// <item>Incomplete: it may have lost writes that it acknowledged, and counts for no read.</item>
 /// <item>Newcomer: it has lost none, but received none while it was a learner. It counts in majority reads.</item>

@@ -4,11 +4,12 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class compares this node's replica with the others, and copies the rows that differ. This part decides when. For
-/// each other node, <see cref="CompareDueAsync"/> walks the tables, and compares the partitions that both nodes store
-/// and that are due by <see cref="TimeUntilDue"/>. A placed table has many partitions, whose owners its layout lists. A
-/// table that all voters store is one partition. AntiEntropy.cs runs a comparison, and records it for
-/// <c>LastComparison</c>.
+/// The class compares this node's replica with the others, and copies the rows that differ. This part decides when:
+/// periodically, and at once after a start, a change of the owners, or missed writes. Otherwise a new or stale replica
+/// would lack rows until the next period. For each other node, <see cref="CompareDueAsync"/> walks the tables, and
+/// compares the partitions that both nodes store and that are due by <see cref="TimeUntilDue"/>. A placed table has
+/// many partitions, whose owners its layout lists. A table that all voters store is one partition. AntiEntropy.cs runs
+/// a comparison, and records it for <c>LastComparison</c>.
 /// <para>
 /// Walking all partitions twice a second would keep an idle node busy. So each walk leaves an <see cref="IdlePeriod"/>:
 /// how long nothing is due, and the inputs from which that was concluded. For example, if a table's next comparison is
@@ -28,7 +29,7 @@ internal sealed partial class AntiEntropy
     private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
 
     /// <summary>Counts the calls of <see cref="InvalidateSchedule"/>. It is an input of every idle period.</summary>
-    private long _unscheduledChanges;
+    private long _invalidations;
 
     /// <summary>Makes all comparisons with a node due again, as when it has missed writes.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
@@ -61,8 +62,8 @@ internal sealed partial class AntiEntropy
         _idle[node] = idle;
     }
 
-    /// <summary>Ends all idle periods, because code outside this file has recorded or discarded a comparison.</summary>
-    private void InvalidateSchedule() => Interlocked.Increment(ref _unscheduledChanges);
+    /// <summary>Ends all idle periods, because a comparison was recorded or discarded outside the schedule.</summary>
+    private void InvalidateSchedule() => Interlocked.Increment(ref _invalidations);
 
     private void ForgetScheduleOf(string node)
     {
@@ -75,7 +76,7 @@ internal sealed partial class AntiEntropy
             services.ReadJobInputs(),
             includeVoterTables,
             _requestedAt.GetValueOrDefault(node),
-            Volatile.Read(ref _unscheduledChanges)
+            Volatile.Read(ref _invalidations)
         );
 
     private TableInputs InputsOf(string node, Table table)
@@ -87,7 +88,7 @@ internal sealed partial class AntiEntropy
             LocalDisk: services.Local.Open().Origin,
             MembersVersion: services.Gossip.Membership.Configuration,
             RequestedAt: _requestedAt.GetValueOrDefault(node),
-            UnscheduledChanges: Volatile.Read(ref _unscheduledChanges)
+            Invalidations: Volatile.Read(ref _invalidations)
         );
     }
 
@@ -125,7 +126,8 @@ internal sealed partial class AntiEntropy
         var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
         foreach (var partition in Partitions.Of(table).Where(partition => IsComparable(node, partition)))
         {
-            // A replica that lacked rows must be pinged in every walk (FindDueAsync), so its table is never idle.
+            // While the other replica is being refilled, FindDueAsync pings it to learn when that has ended. So the
+            // table gets no idle time.
             idle = idle.AtMost(DidOtherLackRows(node, partition) ? TimeSpan.Zero : TimeUntilDue(node, partition));
         }
 
@@ -195,7 +197,7 @@ internal sealed partial class AntiEntropy
             return TimeSpan.Zero;
         }
 
-        // A request during the last comparison counts too: that one may already have passed the rows in question.
+        // RequestComparison was called after the last comparison began, which may already have passed the missed rows.
         if (last.StartedAt <= _requestedAt.GetValueOrDefault(node))
         {
             return TimeSpan.Zero;
@@ -248,7 +250,7 @@ internal sealed partial class AntiEntropy
         JobInputs Shared,
         bool IncludesVoterTables,
         long RequestedAt,
-        long UnscheduledChanges
+        long Invalidations
     );
 
     /// <summary>The same for a single table. Only a placed one has a layout, and depends on the other's disk.</summary>
@@ -258,7 +260,7 @@ internal sealed partial class AntiEntropy
         ulong LocalDisk,
         long MembersVersion,
         long RequestedAt,
-        long UnscheduledChanges
+        long Invalidations
     );
 
     /// <summary>A time in which no comparison is due.</summary>

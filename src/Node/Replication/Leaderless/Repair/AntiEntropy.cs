@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Runs anti-entropy: it compares this node's replica with each other replica, partition by partition, and so repairs
-/// their differences. <see cref="ReplicaComparison"/> does one comparison. This file runs it, and remembers the last
-/// one that has finished for each partition and node. Two other parts read those records:
+/// their differences. Without it, a replica that has missed a write could stay stale for as long as nobody reads that
+/// row. <see cref="ReplicaComparison"/> does one comparison. This file runs it, and remembers the last one that has
+/// finished for each partition and node. Two other parts read those records:
 /// <list type="bullet">
 /// <item>AntiEntropy.Schedule.cs finds the comparisons that are due: after a start, after a partition's owners change,
 /// after another node has missed writes, and periodically.</item>
@@ -21,7 +22,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
     /// <summary>The finished comparisons of each table with each node.</summary>
-    private readonly ConcurrentDictionary<(string Node, long Table), TableComparisons> _tables = new();
+    private readonly ConcurrentDictionary<(string Node, long Table), TableComparisons> _comparisons = new();
 
     /// <summary>For each node that was never compared, the timestamp of the first <see cref="AgeOf"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
@@ -33,7 +34,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// </summary>
     public TimeSpan AgeOf(string node)
     {
-        var oldestEnd = _tables
+        var oldestEnd = _comparisons
             .Where(table => table.Key.Node == node && !services.Tables.IsGone(table.Key.Table))
             .SelectMany(table => table.Value.Finished)
             .Where(finished => !HasLeftEitherNode(node, partition: finished.Key))
@@ -58,9 +59,9 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
     public void DiscardComparisons(long table)
     {
-        foreach (var pair in _tables.Keys.Where(pair => pair.Table == table))
+        foreach (var pair in _comparisons.Keys.Where(pair => pair.Table == table))
         {
-            _tables.TryRemove(pair, out _);
+            _comparisons.TryRemove(pair, out _);
         }
 
         InvalidateSchedule();
@@ -69,11 +70,11 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>Discards the state of dropped tables and former members.</summary>
     public void Prune()
     {
-        foreach (var pair in _tables.Keys)
+        foreach (var pair in _comparisons.Keys)
         {
             if (services.Tables.IsGone(pair.Table) || !services.Gossip.MemberNames.Contains(pair.Node))
             {
-                _tables.TryRemove(pair, out _);
+                _comparisons.TryRemove(pair, out _);
                 _firstQueriedAt.TryRemove(pair.Node, out _);
                 ForgetScheduleOf(pair.Node);
             }
@@ -153,8 +154,9 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             start.Comparisons.Finished[partition] = finished;
         }
 
-        // A node that is cut off may acknowledge w=1 writes to a table that the cluster has already dropped, and
-        // IsolatedWrites tracks such writes. The other node still had this table, so the earlier writes were in time.
+        // IsolatedWrites tracks this node's writes that reached no majority, in case the cluster had already dropped
+        // their table. The other node still had the table, so the writes from before this comparison need no more
+        // tracking.
         services.Isolated.ConfirmTableExisted(start.Table, start.ClockTime);
         if (result.Fetched + result.Sent > 0)
         {
@@ -163,11 +165,11 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     private TableComparisons ComparisonsOf(string node, long table) =>
-        _tables.GetOrAdd((node, table), static _ => new TableComparisons());
+        _comparisons.GetOrAdd((node, table), static _ => new TableComparisons());
 
     /// <summary>The last finished comparison of a partition with a node; null for none.</summary>
     private FinishedComparison? LastComparison(string node, long partition) =>
-        _tables.GetValueOrDefault((node, StorageKeys.TableOf(partition)))?.Finished.GetValueOrDefault(partition);
+        _comparisons.GetValueOrDefault((node, StorageKeys.TableOf(partition)))?.Finished.GetValueOrDefault(partition);
 
     /// <summary>
     /// Whether a partition is to be compared with a node. A placed one is if both own it, and it is not moving: a move

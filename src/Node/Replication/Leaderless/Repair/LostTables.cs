@@ -4,8 +4,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Drops the tables without a leader that a recovery has removed from the log, but whose rows are still in this node's
-/// folder. Only a folder that ran under version 0.3.0 after the recovery has such tables: that version neither dropped
-/// them, nor recorded the revision at which the recovered cluster continued.
+/// folder. A recovery restarts the cluster from one node's data, which may lack the newest tables. <c>FolderGuard</c>
+/// normally drops those. This is the fallback for a folder that ran under version 0.3.0 after the recovery: that
+/// version neither dropped them, nor recorded the revision at which the cluster continued.
 /// </summary>
 /// <remarks>
 /// A table's id is the revision that created it, and every table that the folder had at startup was once committed. So

@@ -7,10 +7,11 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Lists open conflicts: rows with several concurrent versions. Each replica names the keys whose rows have several
-/// versions there. Each such row is then read from all replicas, as a client would read it, because another replica may
-/// already have the write that resolves the conflict. <c>rows</c> performs that read, and <c>server</c> sends a request
-/// to any replica, including this node's.
+/// The class runs the operators' commands on all replicas of a table without a leader. This part lists open conflicts:
+/// rows with several concurrent versions, which stay until a client resolves them. Each replica names the keys whose
+/// rows have several versions there. Each such row is then read from all replicas, as a client would read it, because
+/// another replica may already have the write that resolves the conflict. <c>rows</c> performs that read, and
+/// <c>server</c> sends a request to any replica, including this node's.
 /// </content>
 internal sealed partial class ReplicaAdmin
 {

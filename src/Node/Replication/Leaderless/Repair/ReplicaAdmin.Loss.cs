@@ -4,10 +4,11 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// <c>--accept-loss</c> for a table that all voters store: an operator lets it continue although disks are gone. After
-/// such a loss, replicas may be incomplete (they may lack acknowledged writes), and count for no read. This merges the
-/// rows of all that respond, by <see cref="CompareAsync"/>, and then declares them complete. <c>server</c> sends a
-/// request to any replica, including this node's, and returns null if it fails.
+/// The class runs the operators' commands on all replicas. This part is <c>--accept-loss</c> for a table that all
+/// voters store: an operator lets it continue although disks are gone. A replica that may lack acknowledged writes is
+/// incomplete, and counts for no read until enough complete ones have refilled it. If too few are left, reads would
+/// fail forever. This merges the rows of all that respond, by <see cref="CompareAsync"/>, and then declares them
+/// complete. <c>server</c> sends a request to any replica, including this node's, and returns null if it fails.
 /// </content>
 internal sealed partial class ReplicaAdmin
 {

@@ -3,8 +3,9 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class compares this node's replica with another node's, page by page. This part copies the rows of one page that
-/// differ, in both directions. <c>RequestAsync</c> sends requests to the other node, and returns null if one fails.
+/// The class compares this node's replica with another node's, page by page. The hashes only show which rows of a page
+/// differ, not which side is newer. So this part, the second step, fetches those rows, merges them, and sends back what
+/// the other node lacks. <c>RequestAsync</c> sends requests to the other node, and returns null if one fails.
 /// <c>_total</c> is the comparison's result so far, and <c>LowerCompleteness</c> notes in it if the other replica
 /// reports that it may itself lack rows.
 /// <para>

@@ -5,9 +5,10 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// One anti-entropy run: compares this node's replica of a partition with another node's, and repairs both. It sends
-/// one hash for each page of rows. If that differs, the other node returns the hash of each row, and the rows that
-/// differ are exchanged. No hashes are stored, so writes pay nothing for this.
+/// One anti-entropy run: compares this node's replica of a partition with another node's, and repairs both. It finds
+/// the missed writes that no read or hint has repaired. It sends one hash for each page of rows. If that differs, the
+/// other node returns the hash of each row, and the rows that differ are exchanged. No hashes are stored, so writes pay
+/// nothing for this.
 /// </summary>
 /// <remarks>
 /// For example, this replica has the rows a, b and c, and the other has a, a newer b, and d. Then b and d are
@@ -112,7 +113,10 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
     private bool MayStartAnother(Queue<Task<ComparedPage?>> pages) =>
         !pages.TryPeek(out var oldest) || (!oldest.IsCompleted && _window.IsLinkLong);
 
-    /// <summary>Compares the first page of a range, and frees its place in the window.</summary>
+    /// <summary>
+    /// Compares the first page of a range, and exchanges the rows that differ. The caller has taken a place in the
+    /// window of pages in flight, which this method frees.
+    /// </summary>
     /// <param name="ranges">
     /// The caller's queue, which has no lock, so this method adds to it only before the first await.
     /// </param>
@@ -153,8 +157,9 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
                 differing.RemoveAll(storageKey => replica.Find(storageKey).IsEmpty);
             }
 
-            // If this replica is empty, the uncovered rest may be many pages on the other node. A long link should
-            // fetch those at the same time, so ask where they end, while this page's rows are being exchanged.
+            // The other node may have many more pages in the rest of the range, as when this replica is empty. On a
+            // long link those should be fetched concurrently. So ask it now at which keys they end (a split request),
+            // and await the response after the exchange.
             var rest = range.After(covered.Range);
             var shouldSplit = isLinkLong && FetchesUnknownRows && !rest.IsEmpty;
             var splitting = RequestAsync(shouldSplit ? [ReplicaPage.ToSplitRequest(rest)] : [], stop);
@@ -185,8 +190,8 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
     /// apply only to <c>RunAsync</c>.
     /// </summary>
     /// <remarks>
-    /// It checks the owners only at its start. If they change later, the caller's record of the result is void, because
-    /// it names their earlier version.
+    /// It checks the owners only at its start. That is enough, because the caller records the result under the
+    /// <see cref="ReplicaSet.Version"/> that it passed. If the owners change meanwhile, that record no longer counts.
     /// </remarks>
     /// <param name="partitions">
     /// The partitions in ascending order, each with the <see cref="ReplicaSet.Version"/> that it must still have.
@@ -245,12 +250,13 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
     /// <summary>Makes both replicas finish their pending writes; false if the other does not respond.</summary>
     private async Task<bool> FinishPendingWritesAsync(long partition, CancellationToken stop)
     {
-        // A finished comparison must cover each write from before the last change of the cluster's members. Such a
-        // write may still be queued for this disk. Storing the gossip state, which has that change, queues behind it.
+        // A finished comparison must cover each write from before the last change of the cluster's members, but such a
+        // write may still be queued for this disk. PersistAsync stores the new members through the same queue, and so
+        // returns only after those writes.
         await services.Gossip.PersistAsync();
 
-        // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
-        // those on a disk that it has since lost, and the comparison must find that write there.
+        // A ping makes the other node finish its queued writes. This node may have acknowledged one of them too, and
+        // then lost its disk. The comparison must find that write on the other node.
         ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
         return await RequestAsync(ping, stop) is not null;
     }

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// The class removes the tombstones of deleted rows in passes, and this part sends its requests to the members. Each
 /// pass ends by raising the generation, a counter that all members share, to <c>_lastPassGeneration</c>. The next pass
-/// removes the tombstones that were on all replicas by then.
+/// removes the tombstones that were on all replicas by then. No tombstone is removed while even one member is silent,
+/// because that member may still have a deleted row, and would bring it back once the tombstone is gone.
 /// <para>
 /// A placed table is split into partitions, each stored by some members, its owners (<c>ReplicaSet</c>). Any other
 /// table is stored by all voters. In <see cref="ReplicaNodes"/>, <c>Nodes</c> are the voters, and <c>Configuration</c>

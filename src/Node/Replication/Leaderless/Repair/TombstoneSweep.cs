@@ -8,7 +8,9 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Removes the tombstones of deleted and expired rows from all replicas, without letting an old version return.
+/// Removes the tombstones of deleted and expired rows from all replicas, without letting an old version return. A
+/// tombstone is the record that a delete leaves, so that it wins over older copies of the row. Without sweeps,
+/// tombstones would fill the disks.
 /// </summary>
 /// <remarks>
 /// A tombstone may go only when no older version of its row is left, on a disk or in a delayed message. Delayed
@@ -253,7 +255,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         var (requests, latestRemovedTime) = ChooseRequests(swept, dead, responses, mayRemove, fingerprints, generation);
 
         // Step 4: send those requests. They also tell all nodes to stamp new writes later than the removed tombstones
-        // (TimestampFloor). An earlier write would succeed where the tombstone is gone, but lose where it still exists.
+        // (TimestampFloor). A write with an earlier stamp would succeed on a replica that has removed the tombstone,
+        // but lose on one that still has it.
         services.Gossip.Merge(services.Gossip.State with { TimestampFloor = latestRemovedTime });
         return await SendToReplicasAsync(swept, requests, stop) is null
             ? null

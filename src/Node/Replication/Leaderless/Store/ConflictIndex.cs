@@ -211,7 +211,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         // Under the lock, so that a write which brings the conflict back can't come between the check and the removal.
         lock (_gate)
         {
-            // Add first, and check afterwards. A write that resolves the conflict skips the lock if the index is empty.
+            // Add the row before checking it, because Update does nothing while the index is empty. In the other order,
+            // a write could resolve the conflict after the check, skip its removal, and leave a stale entry.
             Add(storageKey);
             if (!HasSeveralVersions(replica.Find(storageKey).Span))
             {

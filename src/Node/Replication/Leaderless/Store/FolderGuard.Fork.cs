@@ -3,8 +3,10 @@ using System.Collections.Concurrent;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class checks that this node's replica folder is the one that the cluster knows. This part finds a folder's fork:
-/// the last revision that it shares with the cluster. The folder may keep only the tables that were created up to then.
+/// The class checks that this node's replica folder is the one that the cluster knows. This part is the first step for
+/// a folder from before a recovery. It finds the fork: the last revision that the folder shares with the cluster.
+/// FolderGuard.History.cs then drops the tables that were created later. A table's id is the revision that created it,
+/// so a new table could otherwise get the same id, and show their rows.
 /// <para>
 /// Each recovery or restore starts a new history of the cluster, and <c>nodes.HistoryId</c> is the current one's id. A
 /// recovery records the former histories with their forks: the lineage. For example, history H1 is recovered as H2 on
@@ -111,7 +113,7 @@ internal sealed partial class FolderGuard
     /// </summary>
     private long? FindForkWithoutLineage()
     {
-        // Stop waiting once a node of an older release has sent a frame, or every other voter one without a lineage.
+        // No lineage will come if some node runs an older release, or if every other voter has shown that it has none.
         var isNoneRecorded = _hasMetOlderNode || gossip.Membership.Others.All(_nodesWithoutLineage.ContainsKey);
         return isNoneRecorded ? SharesAll : null;
     }
@@ -123,8 +125,9 @@ internal sealed partial class FolderGuard
     /// <returns>Null while this node does not know the id of its own history yet.</returns>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
     {
-        // The history id comes with the Raft log, and equals the cluster id until then. It has certainly arrived once
-        // it differs from the cluster id, or once the log has brought a table without a leader.
+        // A node with an empty Raft log uses the cluster id as its history id, until the log brings the real one.
+        // Deciding before that could drop the tables of a valid folder. The real id has certainly arrived if it differs
+        // from the cluster id, or if the log has already brought a table without a leader.
         if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
         {
             var hasLogBroughtTable = tables.Leaderless.Count > 0;

@@ -1,12 +1,13 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The class checks that this node's replica folder is the one that the cluster knows. This part adopts a folder from
-/// before a recovery or a restore: it drops the tables that the cluster no longer has, and then lets the folder serve.
+/// The class checks that this node's replica folder is the one that the cluster knows. A folder from before a recovery
+/// or a restore serves nothing at first. This part is the last step, its adoption: it drops the tables that the cluster
+/// no longer has, and then lets the folder serve.
 /// <para>
 /// For example, the cluster is recovered from a node that had reached revision 100. This folder has the tables 80 and
 /// 110, where a table's id is the revision that created it. The recovered cluster will use revision 110 again, perhaps
-/// for another table. So the folder keeps table 80, and drops table 110.
+/// for another table. That table would show the old one's rows, so the folder drops table 110, and keeps table 80.
 /// </para>
 /// A history is the cluster's log between two recoveries, and <c>nodes.HistoryId</c> is the current one's id. The fork
 /// is the last revision that the folder's history shares with the current one: 100 above. FolderGuard.Fork.cs finds it.
@@ -75,16 +76,17 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>
-    /// An exception for the rollback check in FolderGuard.cs. Other nodes remember how far this replica once wrote (a
-    /// mark), and a folder that is behind its mark normally counts as rolled back. But an operator may have recovered
-    /// the cluster from this very folder, accepting what it lacks. A mark from a run before that recovery is ignored.
+    /// Whether the rollback check in FolderGuard.cs must ignore a mark: another node's memory of how far this replica
+    /// once wrote. For example, n2 remembers position 500, and an operator recovers the cluster from a copy of this
+    /// folder that ends at 400. That loss is intended, so marks from before the recovery prove no rollback.
     /// </summary>
     private static bool PredatesRecoveryFromThisFolder(LocalReplica replica, FolderMark mark) =>
         replica.FindMetadata(MetadataKeys.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
 
     /// <summary>
-    /// Warns if a folder keeps all its tables (<c>SharesAll</c>) only because a release before 0.4.0 has recorded no
-    /// fork. <c>IsHistoryReliable</c> is false for the metadata of such a release.
+    /// Warns if the folder may have kept a table that a recovery has lost. Releases before 0.4.0 recorded no fork, so a
+    /// folder that they wrote (<c>IsHistoryReliable</c> is false) may keep all its tables (<c>SharesAll</c>) without
+    /// proof.
     /// </summary>
     private void WarnIfTablesAreUnproven(LocalReplica replica, FolderMetadata former, long fork)
     {

@@ -4,8 +4,10 @@ using RaftCluster.Node.Core.Routing;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Checks that this node's replica folder is still the one that the cluster knows. Every frame (a batch of requests or
-/// responses) from another replica passes through here before its content is used. Thread-safe. It detects three cases:
+/// Checks that this node's replica folder was not replaced by an older copy (rolled back), as by a disk snapshot, and
+/// still belongs to the cluster. Otherwise the node would serve old rows as current. Every frame (a batch of requests
+/// or responses) from another replica passes through here before its content is used. Thread-safe. It detects three
+/// cases:
 /// <list type="bullet">
 /// <item>The folder is from before a recovery or a restore, each of which starts a new history (epoch) of the cluster.
 /// It serves nothing until it is adopted: FolderGuard.History.cs drops its tables that the new history lacks.</item>

@@ -5,8 +5,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class opens this node's replica of the tables without a leader. This part handles a folder that is damaged, or
-/// was rolled back to an old copy. The node leaves a marker file in it, and ends. Its next start sets the folder aside
-/// (renames it), and creates an empty one, which the other replicas refill.
+/// was rolled back to an old copy. Such a folder could return wrong rows, or bring deleted ones back. So the node
+/// leaves a marker file in it, and ends. Its next start sets the folder aside (renames it), and creates an empty one,
+/// which the other replicas refill.
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
@@ -24,15 +25,15 @@ internal sealed partial class LocalReplicaManager
     private const string RolledBackName = "set-back";
 
     /// <summary>
-    /// Ends the node, so that its next start sets the folder aside and the others refill a new one. This is also the
-    /// last resort for a folder from before a recovery, if the rows of the tables that it must drop can't be saved to
-    /// files.
+    /// Ends the node, so that its next start sets the folder aside and the others refill a new one. It is also called
+    /// when a folder from before a recovery must drop tables, but can't save their rows to files. Setting it aside
+    /// keeps those rows.
     /// </summary>
     public void FailAsRolledBack(string why)
     {
         var folder = Path.Combine(options.Data, LocalReplica.FolderName);
         // The lock keeps the folder from being opened while the marker is written.
-        lock (_opening)
+        lock (_openingGate)
         {
             SmallFile.Replace(LocalDisk.Instance, Path.Combine(folder, RolledBackName), "set back\n"u8);
         }

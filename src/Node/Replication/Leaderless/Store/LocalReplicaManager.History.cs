@@ -6,10 +6,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The class opens this node's replica, and knows for which tables it may have lost rows. This part drops the tables
 /// that a recovery has lost. A recovery starts a new history of the cluster, which reuses the revisions after the fork,
 /// the last one that both histories share. A table's id is the revision that created it, so the ids are reused too.
-/// With the fork 100, for example, the folder keeps table 80 and drops table 110.
+/// With the fork 100, for example, the folder keeps table 80. It drops table 110, whose rows would otherwise appear in
+/// a new table with that id. <c>FolderGuard</c> finds the fork, and then calls <see cref="DropAfterAsync"/>.
 /// <para>
-/// <c>_servedTables</c> lists, outside the folder, the tables for which this node may have acknowledged writes. A
-/// listed table that the folder lacks counts as lost, and serves no reads until the other replicas have refilled it.
+/// "The list" below is <c>_servedTables</c>, a file outside the folder with the tables for which this node may have
+/// acknowledged writes. A listed table that the folder lacks counts as lost, and serves no reads until the other
+/// replicas have refilled it.
 /// </para>
 /// </content>
 internal sealed partial class LocalReplicaManager
@@ -61,7 +63,7 @@ internal sealed partial class LocalReplicaManager
         // Free the other ids for new tables.
         _servedTables.Remove(table => table > fork && !idsToRefill.Contains(table));
 
-        // That may have removed tables which this node has lost with an earlier disk. Those must stay listed.
+        // The removal may also have hit tables that this node has lost with an earlier disk. List those again.
         RecordLostTables();
     }
 
@@ -78,12 +80,13 @@ internal sealed partial class LocalReplicaManager
     }
 
     /// <summary>
-    /// The ids that stay on the list even if the folder drops them: those of the cluster's own tables that all voters
-    /// store.
+    /// The ids that stay on the list even if the folder drops them, so that they count as lost and are refilled. They
+    /// are those of the cluster's current tables that all voters store.
     /// </summary>
     private List<long> IdsToRefill(bool isForkCertain)
     {
-        // Without other voters, no node could refill a table. So if the fork is certain, none stays listed.
+        // A single voter has no node to refill a table from, so a listed table would serve no reads. That is accepted
+        // only if the fork is uncertain, because the dropped rows may then have been the cluster's.
         if (isForkCertain && !nodes.Current.Others.Any())
         {
             return [];

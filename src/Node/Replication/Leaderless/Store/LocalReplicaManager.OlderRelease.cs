@@ -4,6 +4,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The class opens this node's replica of the tables without a leader. This part recognizes a folder that a release
 /// before 0.4.0 has run. Each recovery starts a new history of the cluster, and a folder normally names the history in
 /// which it last ran. But such a release did not update that id, so its folder may be current and still look outdated.
+/// Without this check, an upgrade would drop the tables that were created after the recovery.
 /// <para>
 /// The evidence is in <c>_servedTables</c>, a file outside the folder. Older releases list there only the tables that
 /// the node has served, while newer ones also list each history in which it has run.

@@ -6,9 +6,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The class opens this node's replica of the tables without a leader. This part completes a restore from a backup,
-/// which leaves the rows of those tables in a file of the data folder. The first opening imports that file. A placed
-/// table is split into partitions, and its layout lists the disks that own each. The restored node has the only copy,
-/// so it becomes the owner of all partitions.
+/// which leaves the rows of those tables in a file of the data folder. The first opening imports that file, or the
+/// tables would start empty. A placed table is split into partitions, and its layout lists the disks that own each. The
+/// restored node has the only copy, so it becomes the owner of all partitions. The backup's layouts name the old
+/// cluster's disks, with which no request could reach a quorum.
 /// </content>
 internal sealed partial class LocalReplicaManager
 {

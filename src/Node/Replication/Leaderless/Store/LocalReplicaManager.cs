@@ -37,7 +37,7 @@ internal sealed partial class LocalReplicaManager(
     /// The tables that this node has served, listed outside the replica's folder so that the list survives its loss.
     /// </summary>
     private readonly ServedTables _servedTables = new(options.Data);
-    private readonly Lock _opening = new();
+    private readonly Lock _openingGate = new();
     private LocalReplica? _replica;
     private bool _stopped;
 
@@ -70,7 +70,7 @@ internal sealed partial class LocalReplicaManager(
             return open;
         }
 
-        lock (_opening)
+        lock (_openingGate)
         {
             ObjectDisposedException.ThrowIf(_stopped, this);
             return _replica ??= OpenAndPrepare();
@@ -116,7 +116,7 @@ internal sealed partial class LocalReplicaManager(
 
     public async ValueTask DisposeAsync()
     {
-        lock (_opening)
+        lock (_openingGate)
         {
             _stopped = true;
         }
@@ -147,8 +147,9 @@ internal sealed partial class LocalReplicaManager(
         // Load the retries that were announced before the restart, so that their earlier attempts are still rejected.
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
-        // The folder's tables count as served from now on. Those of a former history must wait for FolderGuard, or the
-        // next start would conclude that an older release has served them.
+        // List the folder's tables as served. For a folder of a former history, that waits until FolderGuard has
+        // adopted it. Listed tables without the current history are the sign of an older release, so a restart in
+        // between would misjudge the folder.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
         DeleteInterruptedBackups();
         return replica;

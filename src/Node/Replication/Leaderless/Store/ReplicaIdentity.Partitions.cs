@@ -8,9 +8,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Each version of a row carries its writer's id, normally the replica's <see cref="Origin"/>, and replaces all earlier
 /// versions with that id. That is right only while the writer still has its earlier versions. So a node that removes
 /// its rows of a partition, as after it has handed them to the partition's owners, takes a new id for that partition.
+/// Otherwise its next write of such a row would erase its earlier version on the owners, although no client has read
+/// it.
 /// </para>
-/// Only such a partition has metadata, <c>origin:u64, generation:i64</c>: that id, and when the rows were removed, as a
-/// count of tombstone sweeps. <c>files</c> stores the metadata, and <c>writer</c> is the thread that may change it.
+/// Only a partition whose rows were removed has metadata, <c>origin:u64, generation:i64</c>. That is its new writer id,
+/// and the value that the counter of tombstone sweeps had at the removal. <c>files</c> stores the metadata, and
+/// <c>writer</c> is the thread that may change it.
 /// </content>
 internal sealed partial class ReplicaIdentity
 {

@@ -5,7 +5,8 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Keeps the ids of this node's replica, and detects that its folder was rolled back, as by a disk snapshot.
+/// Keeps the ids of this node's replica, and detects that its folder was replaced by an older copy (rolled back), as by
+/// a disk snapshot. Unnoticed, such a folder would count for reads although it lacks writes that it acknowledged.
 /// </summary>
 /// <remarks>
 /// <list type="bullet">
@@ -124,8 +125,8 @@ internal sealed partial class ReplicaIdentity(
     {
         if (mark.Disk != Origin)
         {
-            // The mark is of another disk of this node. That is normal if this disk has replaced it. But if that disk
-            // is the newer one, an old folder has been put back, and the rows that the newer one wrote are missing.
+            // The mark is of another disk of this node. If that disk came before this one, it was replaced, which is
+            // normal. If it came after this one, an old folder has been put back, and lacks whatever that disk wrote.
             var hasOtherDiskWritten = mark.Position > 0;
             return hasOtherDiskWritten && IsAfterThisDiskBegan(mark.Run);
         }
@@ -176,8 +177,8 @@ internal sealed partial class ReplicaIdentity(
         var at = Array.FindIndex(_runs, run => run.Id == runId);
         if (at < 0)
         {
-            // Say the oldest listed run was opened at 100. A run that is merely too old for the list wrote up to 100 at
-            // most, so its mark passes. A run that a rollback has erased wrote beyond 100, so its mark reveals that.
+            // The run is unknown: either too old for the list, or erased by a rollback. Say the oldest listed run was
+            // opened at 100. An older run wrote up to 100 at most, so only the mark of an erased run can exceed 100.
             return _runs[0].OpenedAt;
         }
 

@@ -73,7 +73,10 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// <param name="parent">The parent history.</param>
     /// <param name="index">The log index of the new history's first list of members.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
-    /// <param name="earlier">The data folder's lineage, which may be older than the parent's; null for none.</param>
+    /// <param name="earlier">
+    /// The lineage that the data folder had before this recovery; null for none. It may be outdated, as when a release
+    /// that records none has recovered the cluster since.
+    /// </param>
     public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
     {
         // The fork is known only once the recovery has applied the rest of the log. Until then SharesAll is a
@@ -197,9 +200,9 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return missedRecoveries[^1].Fork;
         }
 
-        // By its index, the folder has seen every recovery. But the index may also be from the former log, which can
-        // have continued past the last recovery's index. So trust it only for this node's own folder, and otherwise use
-        // the latest fork.
+        // The folder's index is at or after every recovery's. Either the folder has run since the last recovery, or it
+        // is from a node of the old cluster whose log had grown beyond that index. Assume the first only for this
+        // node's own folder. Any other gets the fork of the last recovery.
         return hasRunHere ? SharesAll : Ancestors[0].Fork;
     }
 

@@ -265,7 +265,8 @@ internal sealed class ReplicaMaintenance(
 
     /// <summary>
     /// Tells the witnesses, the members that would detect a rollback of this node's folder, how far its replica has
-    /// written (its mark). After a start, requests wait for the first such exchange, the greeting.
+    /// written (its mark). After a start, requests wait for the first such exchange, the greeting, so that they don't
+    /// read old rows from a rolled-back folder.
     /// </summary>
     private void NotifyWitnesses()
     {

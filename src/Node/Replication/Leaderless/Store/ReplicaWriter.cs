@@ -19,8 +19,9 @@ internal sealed class ReplicaWriter(
 )
 {
     /// <summary>
-    /// Above this many queued bytes, clients' writes on this node wait before they add more. Only those count: they can
-    /// be acknowledged by the other replicas while they are still queued here, so nothing else slows them down.
+    /// Above this many queued bytes, a client's write on this node waits before it adds more. Such a write can get its
+    /// quorum from the other replicas while it is still queued here, so the queue of a slow disk would otherwise grow
+    /// without limit. Changes whose callers wait for this disk are not counted.
     /// </summary>
     private const long MaxWaitingBytes = 16 << 20;
 
