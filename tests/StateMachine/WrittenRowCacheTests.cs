@@ -1,6 +1,8 @@
 using CsCheck;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Replay;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.StateMachine.Subscriptions;
 using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;
@@ -66,6 +68,30 @@ public sealed class WrittenRowCacheTests : IDisposable
         }
 
         Assert.InRange(store.Statistics.WrittenRowBytes, 1, MiB);
+    }
+
+    [Theory]
+    [InlineData(100)]
+    [InlineData(WrittenRowCache.MaxRowLength)]
+    public void Replayed_start_finds_a_subscription_of_any_length(int length)
+    {
+        Open(cacheBytes: MiB).Dispose();
+        using (var replay = HistoryReplay.Open(_folder.Path))
+        {
+            replay.Begin(new RecordedTransaction(Revision: 1, Term: 1, Index: 1, Time: 1));
+            Insert(replay, SystemTables.Subscriptions, Bytes("s"), new byte[length]);
+            var start = new SubscriptionStart(From: 1);
+            Insert(replay, SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf("s"), start.ToArray());
+            replay.Complete();
+            replay.Flush();
+        }
+
+        using var store = Open(cacheBytes: MiB);
+        using var reader = store.Read();
+        Assert.Equal(1, reader.ProgressOf("s", ProgressPart.Position)!.Created);
+
+        static void Insert(HistoryReplay replay, string table, byte[] key, byte[] value) =>
+            replay.Write(ChangeOperation.Insert, Bytes(table), key, new(Created: 1, Version: 1, Lease: 0), [], value);
     }
 
     [Fact]

@@ -13,6 +13,9 @@ namespace RaftCluster.StateMachine.Storage;
 public sealed class HistoryReplay : IDisposable
 {
     // The open database; the part that replays changes of rows; and the part that restores subscriptions' progress.
+    // A replay serves no reads, so its memory should not grow with the rows that it writes.
+    private static readonly RowStoreOptions _options = new() { WrittenRowBytes = 8 << 20 };
+
     private readonly Generation _generation;
     private readonly RecordedApplication _application;
     private readonly ProgressReplay _progress;
@@ -32,7 +35,7 @@ public sealed class HistoryReplay : IDisposable
     /// <summary>Opens the store in a folder.</summary>
     /// <exception cref="StorageException">It can't be used, or is damaged.</exception>
     public static HistoryReplay Open(string folder) =>
-        new(Generation.Open(Path.GetFullPath(folder), new RowStoreOptions(), OpenMode.Existing));
+        new(Generation.Open(Path.GetFullPath(folder), _options, OpenMode.Existing));
 
     /// <summary>
     /// Opens a copy of the store at its current position, to try out transactions that this store must not get. The
@@ -86,7 +89,7 @@ public sealed class HistoryReplay : IDisposable
     {
         _application.Write(operation, new RowId(table, key), version, contentType, value);
         // The transaction is not committed yet, so its revision is the next one.
-        _progress.OnWrite(table, key, value, Position.Revision + 1);
+        _progress.OnWrite(table, key, value, version.Created, Position.Revision + 1);
     }
 
     /// <summary>Replays a delete.</summary>

@@ -14,15 +14,16 @@ internal sealed class ProgressReplay(RowChanges changes)
     private static readonly byte[] _definitionsTable = Encoding.UTF8.GetBytes(SystemTables.Subscriptions);
     private static readonly byte[] _infoTable = Encoding.UTF8.GetBytes(SystemTables.SubscriptionInfo);
 
-    // The subscriptions whose definition was written since the end of the last backup.
-    private readonly HashSet<string> _redefined = [];
+    // The subscriptions whose definition was written since the end of the last backup, and the revision that created
+    // each. A lookup in the store would miss a definition that the running transaction has written.
+    private readonly Dictionary<string, long> _redefined = [];
 
     /// <summary>Called for each row that the replay writes.</summary>
-    public void OnWrite(byte[] table, byte[] key, ReadOnlySpan<byte> value, long revision)
+    public void OnWrite(byte[] table, byte[] key, ReadOnlySpan<byte> value, long created, long revision)
     {
         if (table.AsSpan().SequenceEqual(_definitionsTable))
         {
-            OnDefined(Encoding.UTF8.GetString(key));
+            OnDefined(Encoding.UTF8.GetString(key), created);
         }
         else if (table.AsSpan().SequenceEqual(_infoTable) && SubscriptionStart.NameOf(key) is { } name)
         {
@@ -31,16 +32,20 @@ internal sealed class ProgressReplay(RowChanges changes)
     }
 
     /// <summary>Removes a subscription's secrets when it is defined anew: they may be for another receiver.</summary>
-    private void OnDefined(string name)
+    private void OnDefined(string name, long created)
     {
         changes.SaveProgress(name, ProgressPart.Secrets, record: null);
-        _ = _redefined.Add(name);
+        _redefined[name] = created;
     }
 
     /// <summary>Resets a subscription's position to where a row says that it was started, or rewound to.</summary>
     private void OnStarted(string name, ReadOnlySpan<byte> startRow, long revision)
     {
-        var created = changes.Find(_definitionsTable, Encoding.UTF8.GetBytes(name)).Created;
+        if (!_redefined.TryGetValue(name, out var created))
+        {
+            created = changes.Find(_definitionsTable, Encoding.UTF8.GetBytes(name)).Created;
+        }
+
         var start = SubscriptionStart.Read(startRow).ToProgress(cluster: 0);
         changes.SaveProgress(name, ProgressPart.Position, new ProgressRecord(created, revision, start.ToArray()));
     }
@@ -85,7 +90,7 @@ internal sealed class ProgressReplay(RowChanges changes)
     /// </summary>
     public void Stop()
     {
-        foreach (var name in _redefined)
+        foreach (var name in _redefined.Keys)
         {
             var row = changes.Find(_definitionsTable, Encoding.UTF8.GetBytes(name));
             if (row.Exists && !changes.Find(_infoTable, SubscriptionStart.KeyOf(name)).Exists)
