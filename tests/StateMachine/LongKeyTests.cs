@@ -51,6 +51,27 @@ public sealed class LongKeyTests
             EntryCodec.EncodeFramed(new IdempotencyOptions("once", 1UL, 1000, 10), [], transaction);
     }
 
+    [Theory]
+    [InlineData(1024)]
+    [InlineData(1088)]
+    [InlineData(1150)]
+    [InlineData(1151)]
+    public void First_key_of_zeros_near_the_usual_limit_has_a_history(int length)
+    {
+        // A new store has no buffer that an earlier key has grown.
+        using var folder = new TemporaryFolder();
+        using var store = RowStore.Open(folder.Sub("rows"));
+        var key = new string('\0', length);
+        store.Do(Put(key, "1"));
+        var written = store.Applied.Revision;
+
+        store.Do(Delete(key));
+
+        Assert.Null(store.Value(key));
+        Assert.Equal("1", store.Value(key, written));
+        Assert.Equal([key], store.Keys(Range(key, key + "\0"), written));
+    }
+
     [Fact]
     public void Rows_with_long_keys_are_written_read_changed_followed_and_removed()
     {

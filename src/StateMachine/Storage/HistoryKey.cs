@@ -20,9 +20,9 @@ internal static class HistoryKey
     public const int UsualLength =
         1 + FieldLimits.MaximumTableLength + (2 * FieldLimits.MaximumKeyLength) + 2 + RevisionLength;
 
-    /// <summary>The maximum length of a row's history keys.</summary>
+    /// <summary>The length of a row's history keys, in which each zero takes two bytes.</summary>
     public static int MaxLengthFor(ReadOnlySpan<byte> rowKey) =>
-        rowKey.Length <= RowKey.UsualLength ? UsualLength : rowKey.Length + rowKey.Count((byte)0) + 2 + RevisionLength;
+        rowKey.Length + rowKey.Count((byte)0) + 2 + RevisionLength;
 
     /// <summary>Writes a row's group into a buffer, growing the buffer if necessary.</summary>
     /// <returns>The group's length. The buffer has space for a revision after it.</returns>
