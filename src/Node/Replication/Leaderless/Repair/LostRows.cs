@@ -65,6 +65,11 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
             File.Delete(path);
             throw;
         }
+        catch (UnauthorizedAccessException denied)
+        {
+            // The callers treat a folder that they may not write like a full disk.
+            throw new IOException(denied.Message, denied);
+        }
     }
 
     /// <summary>Writes rows to a file and syncs it, and returns their number. An empty file is deleted.</summary>
