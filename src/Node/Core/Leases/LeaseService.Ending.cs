@@ -24,7 +24,7 @@ public sealed partial class LeaseService
                 List<List<DueLease>> batches = due.Count == 1 ? [due] : GroupByMemory(due);
                 foreach (var batch in batches)
                 {
-                    await EndAsync(tenure, batch);
+                    await EndAsync(tenure, batch, mayBeInLog: false);
                 }
             }
         }
@@ -111,7 +111,8 @@ public sealed partial class LeaseService
     }
 
     /// <summary>Proposes the end of leases, and retries until the outcome is known.</summary>
-    private async Task EndAsync(Tenure tenure, List<DueLease> leases)
+    /// <param name="mayBeInLog">Whether an earlier attempt to end them had an unknown outcome.</param>
+    private async Task EndAsync(Tenure tenure, List<DueLease> leases, bool mayBeInLog)
     {
         var steps = new LargeLeases(_consensus, _store, Budget);
         while (leases.Count > 0)
@@ -126,10 +127,10 @@ public sealed partial class LeaseService
                     return;
                 // Together they need too much disk space, so end each half separately.
                 case Proposal.NoSpace:
-                    await EndAsync(tenure, leases[..(leases.Count / 2)]);
+                    await EndAsync(tenure, leases[..(leases.Count / 2)], mayBeInLog);
                     leases = leases[(leases.Count / 2)..];
                     break;
-                case Proposal.NotLeader or Proposal.Overloaded or Proposal.TooNew:
+                case Proposal.NotLeader or Proposal.Overloaded or Proposal.TooNew when !mayBeInLog:
                     // The end is certainly in no log, so a keep-alive still counts until the next attempt.
                     lock (_gate)
                     {
@@ -139,8 +140,9 @@ public sealed partial class LeaseService
 
                     return;
                 default:
-                    // The outcome is unknown, and the end may still commit, so the leases must not be kept alive. Retry
-                    // for those that have not ended meanwhile.
+                    // This attempt or an earlier one may still commit, so the leases must not be kept alive. Retry for
+                    // those that have not ended meanwhile.
+                    mayBeInLog = true;
                     await Task.Delay(Pause, _time, tenure.Cancellation);
                     lock (_gate)
                     {

@@ -220,6 +220,27 @@ public sealed partial class LeaseKeeperTests
     }
 
     [Fact]
+    public async Task Rejected_retry_does_not_take_back_an_end_that_may_commit()
+    {
+        await using var leader = await Leader.StartAsync();
+        var id = await leader.GrantAsync();
+        var attempts = 0;
+        leader.Consensus.Answer = _ =>
+            Interlocked.Increment(ref attempts) == 1 ? new Proposal.Unknown("lost") : new Proposal.Overloaded();
+        await leader.AdvanceUntilAsync(() => Volatile.Read(ref attempts) > 0);
+
+        while (Volatile.Read(ref attempts) < 100)
+        {
+            Assert.IsType<LeaseResponse.Ending>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
+            leader.Time.Advance(LeaseService.Pause);
+            await Task.Yield();
+        }
+
+        leader.Consensus.Answer = null;
+        await leader.AdvanceUntilAsync(() => leader.Leases() is []);
+    }
+
+    [Fact]
     public async Task Held_lease_does_not_end_and_has_a_full_term_when_released()
     {
         await using var leader = await Leader.StartAsync();
