@@ -3,7 +3,7 @@ namespace RaftCluster.Client;
 /// <summary>Detects mistaken durations in a configuration: .NET reads a bare number as days.</summary>
 internal static class SettingsTimes
 {
-    /// <summary>The maximum duration of a timer.</summary>
+    /// <summary>The longest allowed <c>ConnectTimeout</c>: 24 days, about half of a timer's maximum.</summary>
     internal static readonly TimeSpan MaxDuration = Timeouts.Endless;
 
     private static readonly TimeSpan _warningThreshold = TimeSpan.FromDays(1);

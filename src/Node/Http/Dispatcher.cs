@@ -62,15 +62,16 @@ internal sealed partial class Dispatcher(HttpServices api)
 
     private ValueTask RespondAsync(Call call, bool lacksSlot)
     {
-        // Add the CORS headers, and recognize a WebSocket handshake, first: a rejection depends on both.
+        // Three steps precede the routing.
+        // 1. Add the CORS headers, and recognize a WebSocket handshake. A rejection depends on both.
         api.Origins?.Admit(call.Http);
         call.IsSocket = api.WebSockets.Recognize(call);
 
-        // Reserve a slot first, because even a rejection can keep its connection busy.
+        // 2. Reserve a slot, because even a rejection can keep its connection busy.
         var overloaded = lacksSlot ? OpenRequests.ReserveSlot(call) : null;
         call.IsOverBudget = overloaded is not null;
 
-        // These checks come first, for every path and protocol.
+        // 3. Run the checks that apply to every path and protocol.
         var invalid = api.Browsers?.Reject(call.Request) ?? CheckLength(call.Target) ?? CheckCharacters(call.Target);
         if ((invalid ?? overloaded) is { } rejection)
         {

@@ -96,7 +96,8 @@ internal sealed partial class EntryApplication
         {
             LocalWrites.StampAll(overlay, _shared);
 
-            // A range is removed at once only from a table that is not shared, so that ends no sharing.
+            // If cleared is set already, the transaction removes a range from a table that is not shared. Such a
+            // transaction ends no table's sharing, so EndSharing can be skipped.
             cleared ??= EndSharing(position, overlay);
         }
 

@@ -5,7 +5,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>
 /// Encodes and decodes the store's metadata. The RocksDB column family <see cref="Family.Meta"/> holds, by key:
 /// <code>
-/// "format"  = the store's format:u8 (2 at first, 3 once it may have cleared ranges, 4 once it has a subscription)
+/// "format"  = the store's format:u8 (2 at first, 3 once it may have cleared ranges, 4 once it has a subscription);
+///             255 (<see cref="StoreFormat.Unfinished"/>) instead while a large entry is partly written
 /// "applied" = format:u8 (1), index:i64, term:i64, revision:i64, time:i64, state hash:16 bytes (big-endian)
 /// "floor"   = format:u8 (1), oldest revision that can be read:i64
 /// "keys"    = format:u8 (1), outcomes kept under idempotency keys:i64, the bytes of their records:i64;

@@ -1,7 +1,9 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Encodes and decodes the outcomes that are stored under idempotency keys. All numbers are little-endian.
+/// Encodes and decodes the outcomes of writes. The format has two uses: on disk under idempotency keys
+/// (<c>StoredOutcome</c>), and between nodes in the response to a forwarded write (<c>ForwardingFrames</c>). All
+/// numbers are little-endian.
 /// <code>
 /// outcome = format:u8 (1), kind:u8, revision:i64, by kind:
 ///   written (1)    = version:i64
@@ -17,7 +19,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public static class OutcomeCodec
 {
-    /// <summary>The format this code writes. It reads every format up to this one.</summary>
+    /// <summary>The format that this code writes, and the only one that it reads.</summary>
     public const byte Format = 1;
 
     private enum Kind : byte

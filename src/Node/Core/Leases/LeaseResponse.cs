@@ -22,6 +22,10 @@ public abstract record LeaseResponse
     /// <param name="Why">What the disk lacks.</param>
     public sealed record NoSpace(string Why) : LeaseResponse;
 
-    /// <summary>This node does not lead, or could not confirm its leadership in time.</summary>
+    /// <summary>
+    /// The request should be tried again. This node does not lead, or could not confirm its leadership in time. A
+    /// renewal that writes shared rows also gets this if its proposal has failed or has an unknown outcome, or if the
+    /// site has not established its writer id in time.
+    /// </summary>
     public sealed record NotLeader : LeaseResponse;
 }

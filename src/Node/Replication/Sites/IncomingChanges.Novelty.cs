@@ -6,8 +6,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// The part of the checks on another site's changes that tells whether a change adds anything to the local rows. The
-/// callers keep other changes out of the Raft log, which only saves work. A comparison counts new rows as differences.
+/// The part of the checks on another site's changes that tells whether a change adds anything to the local rows. A
+/// change that adds nothing is not written to the Raft log. Applying it would be harmless, so that only saves work. A
+/// comparison of two sites' rows counts those that add something as differences.
 /// <para>
 /// A change is usually a row's record (its versions and version vector), which is compared with the one in
 /// <c>$versions</c>. Or it is about a version that lost a conflict, which is compared with the one in
@@ -74,22 +75,23 @@ internal static partial class IncomingChanges
         var isTombstoneOfUnknownRow = stored.Versions.Newest is null && incoming.IsTombstone;
         if (isTombstoneOfUnknownRow && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp))
         {
-            // This site has already removed that tombstone, and must not store it again. Forgotten is the version
-            // vector that covers all removed tombstones of the table.
+            // This site has already removed that tombstone, and must not store it again. Forgotten is the table's one
+            // version vector. It covers both the removed tombstones and the folded origins (see below).
             return false;
         }
 
         incoming = WithoutOriginsFoldedHere(rows, table, incoming, stored);
 
-        // The merge skips a record that would bring back only a part of a row that has expired here. The other site
-        // sends that row again once it has all of its writes.
+        // The merge skips a record that would revive only some of a row's expired writes. Example: the concurrent
+        // writes a1 and b1 have expired here, while the other site has kept b1 alive and has not received a1. Reviving
+        // only b1 would let a client overwrite a1 without having read it. That site sends the row again once it has a1.
         return stored.Lacks(incoming) && !stored.MustDelayRevival(incoming);
     }
 
     /// <summary>
     /// To keep version vectors short, each site moves the origins (writer ids) that are no longer used from a row's
-    /// vector to the table's, which is called folding. The other site may not have done so yet. Its record would then
-    /// look new only because it still lists them.
+    /// vector to the table's (<c>SharedRows.Forgotten</c>), which is called folding. The other site may not have done
+    /// so yet. Its record would then look new only because it still lists them.
     /// </summary>
     private static SharedRecord WithoutOriginsFoldedHere(
         IRowReader rows,

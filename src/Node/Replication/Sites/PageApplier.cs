@@ -66,8 +66,9 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         var hasPassedWrites = cursor.HasPassedWrites || head.Moved || head.IsAwaited;
         if (ShouldStorePage(site, head, incoming, hasPassedWrites) || hasInvalidatedCopy)
         {
-            // This site reports its position to third sites, which store it. While the other site makes no writes, it
-            // keeps reporting the last position from before (IdleSince), so that they have nothing new to store.
+            // This site reports its position to third sites, which store it. While the other site makes no writes, this
+            // site keeps reporting the last position from before (IdleSince), so that the third sites have nothing new
+            // to store.
             var markBeforeIdle = hasPassedWrites ? null : site.IdleSince ?? site.Mark;
             await StorePageAsync(site with { IdleSince = markBeforeIdle }, head, incoming, copied, stop);
         }

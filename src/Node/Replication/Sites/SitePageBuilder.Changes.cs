@@ -36,8 +36,8 @@ internal sealed partial class SitePageBuilder
     {
         var isRecord = iterator.Table.SequenceEqual("$versions"u8);
         var isConflict = iterator.Table.SequenceEqual("$conflicts"u8);
-        // Removals from these tables are skipped. A client's delete is still sent, because it writes a record with a
-        // tombstone.
+        // This method skips removals. Those of lost versions are sent in a second pass over the transaction, by
+        // AddIfDropsLostVersion. A client's delete of a row is no removal here: it writes a record with a tombstone.
         if (!(isRecord || isConflict) || iterator.Kind is ChangeOperation.Delete or ChangeOperation.Clear)
         {
             return;
@@ -126,10 +126,15 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>Adds a lost version, with the kind that tells the site whether to check it first.</summary>
     /// <remarks>
-    /// The usual kind is <c>Lost</c>. The site skips such a version if its row has already replaced it, so that one
-    /// which it has dropped does not return. But if this site has copied a table from a third site, its log has all of
-    /// the copy's rows before its lost versions. The site would then skip versions that it has never had. So those get
-    /// the kind <c>CopiedLost</c>, which is not checked.
+    /// The usual kind is <c>Lost</c>, which the receiving link turns into <c>JustLost</c>: the site skips the version
+    /// if its own row has seen it and no longer has it. That keeps a dropped lost version from returning. A new one
+    /// passes the check, because a merge normally logs the lost version first, and then the record without it.
+    /// <para>
+    /// A table copy has the opposite order: all rows, and then the lost versions. Example: c1 has lost at site C. This
+    /// site, A, copies the table from C, and B reads A's log. B gets the row first, whose version vector covers c1, and
+    /// would then skip c1 without ever having stored it as lost. So A sends it as <c>CopiedLost</c>, which is not
+    /// checked.
+    /// </para>
     /// </remarks>
     private void AddLostVersion(Table table, ReadOnlyMemory<byte> stored)
     {

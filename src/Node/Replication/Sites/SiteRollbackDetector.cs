@@ -7,16 +7,18 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Part of step 2 of <see cref="SiteLink"/>: detects that this site's disks have been swapped for another copy, and
-/// gives the site a new id. Without that, the other sites would not fetch the revisions whose numbers this site uses
-/// again. The evidence is in the head of each page (replication response) from another site, which reports what that
-/// site knows of this one. There are two cases:
+/// Detects that this site's disks have been swapped for another copy, and gives the site a new id. Without that, the
+/// other sites would not fetch the revisions whose numbers this site uses again. The evidence is in the head of each
+/// page (replication response) from another site, which reports what that site knows of this one.
+/// <see cref="SiteLink"/> runs this when it checks a page's head. There are two cases:
 /// <list type="bullet">
 /// <item>A rollback: the disks are older, and the other site has transactions that this one has lost.</item>
 /// <item>Stranded writes: the disks are newer. This site has meanwhile run on an older copy, which lacked some of the
-/// writes here, so a merge could discard those. Once a run (a start of the cluster) has caught up, it tells the other
-/// sites from which revision it started. That record is an <see cref="OriginReturn"/>, here called a return. Checking
-/// the returns is the last step of the protection against rolled-back disks.</item>
+/// writes here. A write counts as replacing all earlier writes of its row by the same origin (writer id). So a merge
+/// would discard the writes here in favor of those made on the older copy, although nobody there has read them. This
+/// case shows in the returns. A return (<see cref="OriginReturn"/>) is the change of a run (a start of the cluster)
+/// from its temporary, spare origin back to the usual one. All sites keep a list of the returns, each with the revision
+/// from which its run started.</item>
 /// </list>
 /// </summary>
 /// <remarks>
@@ -125,6 +127,9 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         // Only a write that all sites have confirmed is safe. If just one site has it, a write of the other run may
         // have replaced it there since.
         var confirmedByAll = SiteRow.ReadAll(rows).Others.Min(static site => (long?)site.Confirmed) ?? 0;
+
+        // The list of returns is capped for each origin. So the oldest one in a full list may hide earlier ones that
+        // were dropped, and those may have stranded writes too (mayHideEarlier).
         return ofOtherRuns.Exists(one =>
             one.StrandsWrites(rows, local.Definitions, confirmedByAll, mayHideEarlier: allReturns.MayLackEarlier(one))
         );

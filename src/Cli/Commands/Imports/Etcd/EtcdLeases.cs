@@ -15,7 +15,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
 {
     private const int MaxConcurrency = 16;
 
-    /// <summary>How often to check for leases to renew. The shortest last two seconds.</summary>
+    /// <summary>How often to check for leases to renew. The shortest leases last two seconds.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(250);
 
     private readonly ConcurrentDictionary<long, MirroredLease> _mirrored = new();

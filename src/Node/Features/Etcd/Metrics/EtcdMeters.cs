@@ -30,7 +30,9 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
         }
     }
 
-    /// <summary>Records that a stream has closed.</summary>
+    /// <summary>
+    /// Undoes <see cref="Begin"/>: a stream no longer counts as open. <see cref="End"/> is called for it as well.
+    /// </summary>
     public void Leave(RpcMethod method)
     {
         if (method.IsStream)
@@ -39,7 +41,10 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
         }
     }
 
-    /// <summary>Records a call that has completed, or whose client has left.</summary>
+    /// <summary>
+    /// Counts any call that has completed, or whose client has left, by its status. A stream gets both this and
+    /// <see cref="Leave"/>, which only lowers the number of open streams.
+    /// </summary>
     public void End(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent)
     {
         var meter = MeterOf(method);

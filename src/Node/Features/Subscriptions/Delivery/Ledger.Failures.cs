@@ -138,8 +138,8 @@ internal sealed partial class Ledger
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool failedAlone)
     {
         RecordFailure(pending, why);
-        // Only an event that fails alone can become a dead letter. A counted attempt would keep it out of batches, but
-        // this failure counts none, so the flag does that.
+        // Only an event that fails alone can become a dead letter. A counted attempt would keep it out of a webhook's
+        // batches, but this failure counts none, so the flag does that.
         pending.IsSentAlone = true;
         // Retries lists the pauses between attempts. Their sum is how long an event may keep failing.
         var scheduleMs = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
@@ -167,7 +167,8 @@ internal sealed partial class Ledger
         }
 #endif
         // Retries lists the pauses between attempts, so two pauses allow three attempts. If the last one was in a
-        // batch, the event gets one more, alone.
+        // batch, the event gets one more, alone. A webhook gets every retry alone anyway, but a worker's claim
+        // (ForWorker) batches retried events too, unless the flag is set.
         var hasUsedAllAttempts = pending.Attempts > _definition.Retries.Length;
         pending.IsSentAlone = hasUsedAllAttempts && !failedAlone;
         if (hasUsedAllAttempts && failedAlone)

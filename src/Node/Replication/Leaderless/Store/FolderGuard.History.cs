@@ -28,6 +28,8 @@ internal sealed partial class FolderGuard
             return true;
         }
 
+        // hasRunHere says that the folder was used on this node, and not copied here. It matters only for a folder that
+        // an older release wrote, so WasServedByOlderRelease is all that FindFork needs to know.
         if (FindFork(former, hasRunHere: local.WasServedByOlderRelease) is not { } fork)
         {
             // The fork is not known yet.
@@ -58,6 +60,9 @@ internal sealed partial class FolderGuard
     /// <summary>Drops the tables whose ids may be reused, and all else that refers to tables by id.</summary>
     private async Task ForgetTablesAfterForkAsync(LocalReplica replica, FolderMetadata former, long fork)
     {
+        // For a folder of an older release, the fork is only inferred, so a dropped table may really be the cluster's.
+        // Such a table then serves no reads here until it is refilled, even on a single voter, which has no node to
+        // refill it from. With a certain fork, a single voter starts it as a new table.
         await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable);
         await replica.ForgetDropsAsync();
         layouts.Reset();
