@@ -175,6 +175,7 @@ public sealed class WrittenRowCacheTests : IDisposable
     private static string? ValueIn(IRowReader reader, string key) =>
         reader.Get(Table, Bytes(key), reader.Position.Revision) is { } row ? Text(row.Value) : null;
 
+    // The count index would read files too.
     private RowStore Open(long cacheBytes) =>
-        RowStore.Open(_folder.Path, new RowStoreOptions { WrittenRowBytes = cacheBytes });
+        RowStore.Open(_folder.Path, new RowStoreOptions { WrittenRowBytes = cacheBytes, IndexesInBackground = false });
 }

@@ -11,7 +11,11 @@ namespace RaftCluster.Node.Http.Sites;
 /// </summary>
 internal static class SiteSpec
 {
-    private static readonly Parameter _name = InPath("name", Identifier, "The name of the other cluster.");
+    private static readonly Parameter _name = InPath(
+        "name",
+        Identifier,
+        "The name of the other cluster. With `own` or `join`, it is this cluster's name."
+    );
 
     /// <summary>
     /// The body of a PUT has one of three forms. Each is closed, which means that it allows no other members.

@@ -27,8 +27,10 @@ internal sealed class UnreadBytes(Reservation memory)
     // That can happen because frames are counted only after Kestrel has consumed them, and so has started their
     // requests. The set holds at most the requests of one block of input.
     private readonly HashSet<int> _endedEarly = [];
+
     // The sum of Unread over all open requests.
     private long _total;
+
     // What the paused reader waits for; null while it is not paused.
     private TaskCompletionSource? _bytesRead;
 

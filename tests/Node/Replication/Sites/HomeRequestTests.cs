@@ -50,7 +50,7 @@ public sealed class HomeRequestTests
 
         Assert.Equal(413, (await us.SendAsync("PUT", Row, row, Patiently)).Status);
         Assert.Equal(413, (await us.SendAsync("PUT", $"{Row}?import=false", row, Patiently)).Status);
-        await us.WriteAsync("PUT", $"{Row}?import=true", row, Patiently);
+        await us.WriteAsync("PUT", $"{Row}?import=true", row);
 
         Assert.Equal(row, (await eu.GetAsync(Row)).Text);
     }
