@@ -116,6 +116,8 @@ internal class NodeServices
     /// <summary>Throttles large or slow writes, so that small ones don't queue behind many of them.</summary>
     public WriteThrottle WriteThrottle { get; } = new();
 
+    public RowLengthSampler RowLengths { get; } = new();
+
     /// <summary>
     /// A separate throttle for tables without a leader, whose writes must not wait behind those that need one.
     /// </summary>

@@ -59,6 +59,16 @@ internal static class WriteWorkLimits
             return null;
         }
 
+        // A caller with limits pays for the rows, so all its writes are measured.
+        var isSampled =
+            request.Caller is not { Limits.IsEmpty: false }
+            && transactions is [var only]
+            && TransactionWork.ReadsFewRows(only);
+        if (isSampled && !request.Node.RowLengths.ShouldMeasure())
+        {
+            return null;
+        }
+
         using var rows = ReadWithoutCharge(request.Node);
         var work = new TransactionWork(rows);
         var pace = request.BeginRead(checksWrite: true);
@@ -89,6 +99,11 @@ internal static class WriteWorkLimits
 
         await pace.EndAsync();
         Record(request, work, isRejected: problem is not null);
+        if (isSampled)
+        {
+            request.Node.RowLengths.Record(isLong: work.ReadBytes / ReadBytesPerByte > WriteThrottle.Small);
+        }
+
         return problem;
     }
 

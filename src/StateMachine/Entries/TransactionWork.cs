@@ -29,6 +29,9 @@ public sealed class TransactionWork(IRowReader rows)
 
     private const int RowsPerStep = 1024;
 
+    /// <summary>Enough for a conditional put, and a get in its other branch.</summary>
+    private const int FewParts = 4;
+
     // How many bytes of a row make one unit of work when they are only read, and when they are parsed as JSON. A row of
     // 4 KiB thus costs 1 + 2 units to read, and 1 + 16 to parse.
     private const int BytesPerUnit = 2048;
@@ -89,6 +92,16 @@ public sealed class TransactionWork(IRowReader rows)
         );
 
     /// <summary>
+    /// Whether a transaction only compares, gets, puts or deletes a few single rows, and parses none. It is then slow
+    /// only if one of them is long.
+    /// </summary>
+    public static bool ReadsFewRows(Transaction transaction) =>
+        transaction.If.Length + transaction.Then.Length + transaction.Else.Length <= FewParts
+        && transaction.If.All(static condition => condition.End is null && !IsParsed(condition))
+        && transaction.Then.All(IsOnWholeRow)
+        && transaction.Else.All(IsOnWholeRow);
+
+    /// <summary>
     /// Counts a transaction lazily, one row per step of the enumeration, so that the caller can stop early.
     /// </summary>
     public IEnumerable<bool> Add(Transaction transaction) =>
@@ -115,6 +128,9 @@ public sealed class TransactionWork(IRowReader rows)
                 or Operation.Append
                 or Operation.Rewrite
                 or Operation.Upload;
+
+    private static bool IsOnWholeRow(Operation operation) =>
+        operation is Operation.Get or Operation.Put or Operation.Delete;
 
     private static bool IsParsed(Condition condition) =>
         condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;

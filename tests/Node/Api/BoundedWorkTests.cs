@@ -125,6 +125,45 @@ public sealed class BoundedWorkTests
     }
 
     [Fact]
+    public async Task Burst_on_a_long_row_waits_after_a_time_of_short_rows()
+    {
+        await using var node = await StartAsync();
+        await node.DoAsync($"PUT /v1/kv/long {new string('v', 500_000)}");
+        for (var at = 0; at < RowLengthSampler.ShortInARow; at++)
+        {
+            await node.DoAsync(PutIfAbsent("short"));
+        }
+
+        var services = node.Node.Services;
+        var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
+        var holding = services.WriteThrottle.RunAsync(
+            new InternalRequest(services),
+            16 << 20,
+            () => release.Task,
+            () => false,
+            deadline
+        );
+
+        // These are not measured, and so pass the full throttle.
+        for (var at = 1; at < RowLengthSampler.Interval; at++)
+        {
+            await node.DoAsync(PutIfAbsent("long"));
+        }
+
+        var sampled = node.DoAsync(PutIfAbsent("long"));
+        await Eventually.HoldsAsync("the sample waits", () => services.WriteThrottle.Waiting == 1);
+        var next = node.DoAsync(PutIfAbsent("long"));
+        await Eventually.HoldsAsync("the next one waits too", () => services.WriteThrottle.Waiting == 2);
+        release.SetResult(true);
+        await Task.WhenAll(holding.AsTask(), sampled, next);
+
+        static string PutIfAbsent(string key) =>
+            $"POST /v3/kv/txn {{'compare':[{{'key':'{Base64(key)}','target':'VERSION','version':0}}],"
+            + $"'success':[{{'request_put':{{'key':'{Base64(key)}'}}}}]}}";
+    }
+
+    [Fact]
     public async Task Waiter_for_a_lock_with_a_long_queue_waits_for_a_turn()
     {
         await using var node = await StartAsync();
