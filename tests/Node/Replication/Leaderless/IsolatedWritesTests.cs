@@ -36,13 +36,15 @@ public sealed class IsolatedWritesTests
         copies[2].IsAway = true;
         node.Time.Ahead = TimeSpan.FromMinutes(30);
         Assert.IsType<RowOutcome.Written>(await node.WriteAsync("retried", retry, new RowOptions(W: 1)));
+
+        // A comparison that began with the clock still ahead would rightly confirm the retry.
+        node.Time.Ahead = TimeSpan.Zero;
         await Eventually.HoldsAsync(
             "the folder knows",
             () => node.Node.Local.Open().FindMetadata(MetadataKeys.Isolated).Length > 0
         );
 
         // By the clock, this write begins after the retry's first attempt, and before the retry.
-        node.Time.Ahead = TimeSpan.Zero;
         copies[2].IsAway = false;
         await Eventually.HoldsAsync(
             "a majority has a write",
