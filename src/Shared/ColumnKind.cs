@@ -12,7 +12,7 @@ internal delegate string? TextConverter(string text, out string stored);
 /// <param name="IsStored">Whether a JSON string looks like one that <paramref name="Convert"/> has written.</param>
 internal sealed record TextFormat(string Name, TextConverter Convert, Func<ReadOnlySpan<byte>, bool> IsStored);
 
-/// <summary>What a column can hold. This is the one list of types and formats, for the node and its clients.</summary>
+/// <summary>What a column can hold. The node and its clients check values by these types and formats.</summary>
 /// <param name="Name">The column's <c>type</c>.</param>
 /// <param name="Json">The kind of its values: <c>True</c> for both Booleans, and <c>Undefined</c> for any.</param>
 /// <param name="Format">The rule for its texts; null for none.</param>

@@ -31,8 +31,8 @@ internal static class HiddenColumns
         // The rows of a table without a leader are not in this store, so assume that it has some.
         if (dropped.Count > 0 && (before.Leaderless is not null || rows.SizeOf(table).Rows > 0))
         {
-            yield return $"the rows keep their values of {string.Join(", ", dropped)}, and show them if a column of "
-                + "that name is added again. To start from a default, give that column a new name";
+            yield return $"the rows keep their values of {string.Join(", ", dropped)}, and show them if the earlier "
+                + "definition is sent again. To start from a default, give that column a new name";
         }
 
         var returning = FindStored(rows, table, Missing(after, before));
