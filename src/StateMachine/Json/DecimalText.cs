@@ -179,11 +179,8 @@ internal readonly struct DecimalText
         var digits = TakeDigits(ref rest);
         foreach (var digit in digits)
         {
-            exponent = Math.Min(MaxExponent, (exponent * 10) + (digit - '0'));
-            if (exponent == MaxExponent)
-            {
-                break;
-            }
+            // The comparison comes first, because ten times an exponent below the maximum can overflow.
+            exponent = exponent >= MaxExponent / 10 ? MaxExponent : (exponent * 10) + (digit - '0');
         }
 
         exponent = negative ? -exponent : exponent;

@@ -235,6 +235,24 @@ public sealed class TransactionTests
         Assert.Equal("""{"n":2,"o":null}""", (await node.GetAsync("/v1/tables/c/rows/none")).Text);
     }
 
+    [Theory]
+    [InlineData("1.0e9223372036854775808")]
+    [InlineData("1e9223372036854775808")]
+    [InlineData("1e-9223372036854775808")]
+    [InlineData("1e9999999999999999999")]
+    [InlineData("1e999999999999999999")]
+    [InlineData("-1.5E+92233720368547758080")]
+    public async Task Add_to_a_number_with_a_huge_exponent_is_rejected(string number)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.PutAsync("n", number);
+
+        var added = await TransactAsync(node, """{"then":[{"op":"add","key":"n"}]}""");
+
+        Assert.Equal(409, added.Status);
+        Assert.Equal(number, (await node.GetAsync("/v1/kv/n")).Text);
+    }
+
     [Fact]
     public async Task Transaction_goes_through_a_follower()
     {
