@@ -1,5 +1,3 @@
-using RaftCluster.Tests.Architecture;
-
 namespace RaftCluster.Browser;
 
 /// <summary>

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Browser;
 

@@ -74,7 +74,7 @@ public sealed class BackupTests : ClusterTests
         Assert.Equal(201, (await third.Client.PutAsync("after", "the restore")).Status);
     }
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task A_kill_while_a_backup_is_saved_leaves_nothing_that_looks_whole()
     {
         await FillAsync(6);
@@ -97,7 +97,7 @@ public sealed class BackupTests : ClusterTests
         (await Raftctl("backup", "verify", file)).Succeeds();
     }
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task A_node_that_dies_while_it_is_backed_up_leaves_no_file()
     {
         await FillAsync(6);
@@ -116,7 +116,7 @@ public sealed class BackupTests : ClusterTests
         await dying.ReadyAsync();
     }
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task Without_a_leader_a_node_is_backed_up_only_as_it_is()
     {
         Assert.Equal(201, (await Cluster.Nodes[0].Client.PutAsync("a", "1")).Status);

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// <summary>
 /// A bank over two tables: whatever is killed, no money is made or lost, not in any read and not in any revision.
 /// </summary>
-[Long]
+[Essential]
 public sealed class BankTests : ClusterTests
 {
     private const int Clients = 6;

@@ -3,7 +3,7 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>What a write that waits for less may lose, which is why it is answered 202.</summary>
-[Long]
+[Essential]
 public sealed class DurabilityTests : ClusterTests
 {
     [Fact]

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.EndToEnd;
 /// <summary>
 /// A keyed write is sent until somebody knows what became of it, over leaders that die, and is done once.
 /// </summary>
-[Long]
+[Essential]
 public sealed class ExactlyOnceTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     private const int Clients = 4;

@@ -51,7 +51,7 @@ public sealed class KillTests : ClusterTests
         await Audit.HoldsAsync(Cluster, ledger);
     }
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task Acknowledged_writes_outlive_all_nodes_when_only_a_majority_returns()
     {
         var ledger = new Ledger();

@@ -6,7 +6,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A cluster that grows, shrinks and moves while it serves.</summary>
-[Long]
+[Essential]
 public sealed class MembershipTests : ClusterTests
 {
     private protected override int Count => 1;

@@ -5,7 +5,7 @@ using RaftCluster.Tests.EndToEnd.Writing;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>Without a majority nothing is promised, and nobody is kept waiting.</summary>
-[Long]
+[Essential]
 public sealed class NoQuorumTests : ClusterTests
 {
     private const int Writes = 16;

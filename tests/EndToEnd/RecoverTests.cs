@@ -5,7 +5,7 @@ using RaftCluster.Tests.EndToEnd.Writing;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>What can be had when a majority of the nodes is gone for good.</summary>
-[Long]
+[Essential]
 public sealed class RecoverTests : ClusterTests
 {
     [Fact]

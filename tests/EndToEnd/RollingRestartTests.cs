@@ -6,7 +6,7 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary><c>raftctl rolling-restart</c>, as built, against a cluster that is written to.</summary>
-[Long]
+[Essential]
 public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTests(shared)
 {
     [Fact]

@@ -4,7 +4,6 @@ using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

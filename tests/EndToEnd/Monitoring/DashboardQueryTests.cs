@@ -1,5 +1,4 @@
 using RaftCluster.Tests.Deploy;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 

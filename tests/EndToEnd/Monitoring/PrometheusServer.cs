@@ -2,8 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using RaftCluster.Tests.Architecture;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Operations.Metrics;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;

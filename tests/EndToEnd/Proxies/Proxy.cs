@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.EndToEnd.Etcd;
 

@@ -3,8 +3,6 @@ using System.Globalization;
 using System.Net;
 using RaftCluster.Client;
 using RaftCluster.Testing;
-using RaftCluster.Tests.Architecture;
-using Eventually = RaftCluster.Tests.EndToEnd.Cluster.Eventually;
 
 namespace RaftCluster.Tests.EndToEnd.Samples;
 
@@ -75,7 +73,7 @@ public sealed class SampleServiceTests
         internal Service(string connectionString)
         {
             var url = $"http://127.0.0.1:{FreePorts.Find(1)[0]}";
-            var built = Path.GetRelativePath(Path.Combine(Repository.Root, "tests"), AppContext.BaseDirectory);
+            var built = Path.GetRelativePath(Path.Combine(Repository.Root, "tests/EndToEnd"), AppContext.BaseDirectory);
             var folder = Path.Combine(Repository.Root, "samples/service", built);
             string[] arguments =
             [

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text.Json;
-using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Security;

@@ -3,7 +3,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Rows;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Platform.Security;
 using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 

@@ -5,7 +5,6 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Folders;

@@ -4,7 +4,6 @@ using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Platform.Security;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Host;

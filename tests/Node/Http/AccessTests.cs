@@ -5,7 +5,6 @@ using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -147,7 +146,7 @@ public sealed partial class AccessTests : IDisposable
 
     public void Dispose() => File.Delete(_file);
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task Every_path_and_verb_takes_a_sufficient_token_and_no_lesser_one()
     {
         await using var node = await TestNode.LeaderAsync(Asking);

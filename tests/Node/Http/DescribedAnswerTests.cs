@@ -34,7 +34,7 @@ public sealed class DescribedAnswerTests
                 .Except(ApiTour.All.Select(step => IdOf(step.Operation)))
         );
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task Answers_have_every_declared_member_and_no_other()
     {
         await using var node = await ApiTour.StartAsync();
@@ -77,8 +77,10 @@ public sealed class DescribedAnswerTests
         await CheckSignInAsync();
 
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
-        var derived = typeof(DescribedAttribute)
-            .Assembly.GetTypes()
+        var derived = typeof(RaftCluster.Node.Host.NodeHost)
+            .Assembly.GetReferencedAssemblies()
+            .Where(part => part.Name!.StartsWith("RaftCluster.Node.", StringComparison.Ordinal))
+            .SelectMany(part => Assembly.Load(part).GetTypes())
             .Select(type => type.GetCustomAttribute<DescribedAttribute>()?.Name)
             .ToHashSet();
         var declared = ApiDocument

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Platform.Space;
 
 namespace RaftCluster.Tests.Node.Http;

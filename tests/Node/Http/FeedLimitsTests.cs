@@ -1,6 +1,5 @@
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.StateMachine.Entries;
 

@@ -103,7 +103,7 @@ public sealed class IdempotencyTests
         Assert.Equal((422, "idempotency-key-reused"), (second.Status, second.Code));
     }
 
-    [Theory, Long]
+    [Theory, Essential]
     [MemberData(nameof(Writes))]
     public async Task Every_answer_is_given_again_whatever_happened_since(
         string verb,

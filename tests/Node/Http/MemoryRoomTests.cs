@@ -7,7 +7,6 @@ using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Connections;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http;

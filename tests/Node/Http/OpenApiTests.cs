@@ -4,7 +4,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Http;
 

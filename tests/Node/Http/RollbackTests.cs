@@ -1,6 +1,5 @@
 using RaftCluster.Client;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using SessionToken = RaftCluster.Node.Core.Consistency.SessionToken;
 
 namespace RaftCluster.Tests.Node.Http;

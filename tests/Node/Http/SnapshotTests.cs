@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http;
 

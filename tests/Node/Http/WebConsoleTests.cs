@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Http.WebConsole;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.SignIn;
 

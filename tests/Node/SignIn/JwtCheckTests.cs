@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Documents;
 using RaftCluster.Tests.Node.Http;
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using RaftCluster.Client;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.SignIn;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text;
 using RaftCluster.Node.Features.Documents;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.SignIn;
 

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using RaftCluster.Node;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Tasks;
 

@@ -1,7 +1,6 @@
 using System.Net.WebSockets;
 using System.Text;
 using RaftCluster.Node.Core.Leases;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Documents;
 using RaftCluster.Tests.Node.Platform.Budgets;
 using RaftCluster.Tests.Node.Platform.Security;

@@ -3,7 +3,6 @@ using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 using Answer = RaftCluster.Tests.Node.Http.Answer;

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Features.Etcd.Messages;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Documents;
 using RaftCluster.Tests.Node.Features.Etcd;
 

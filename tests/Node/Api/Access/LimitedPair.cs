@@ -5,7 +5,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Client;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Security;
 

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Features.Documents;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Documents;

@@ -2,8 +2,6 @@ using System.Diagnostics;
 using System.Net.WebSockets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Documents;
-using RaftCluster.Tests.Architecture;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Replication.Sites;
 

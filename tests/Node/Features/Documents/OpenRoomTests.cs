@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using RaftCluster.Node.Features.Documents;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Documents;

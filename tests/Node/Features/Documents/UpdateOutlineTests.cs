@@ -1,7 +1,6 @@
 using System.Text.Json;
 using CsCheck;
 using RaftCluster.Node.Features.Documents;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Features.Documents;
 

@@ -7,7 +7,6 @@ using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Etcd;

@@ -1,7 +1,6 @@
 using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Platform.Security;
 using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 

@@ -2,7 +2,6 @@ using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Rpc;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Budgets;
 using static RaftCluster.Tests.Node.Features.Etcd.Requests;

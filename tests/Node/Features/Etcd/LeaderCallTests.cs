@@ -1,7 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Etcd.Requests;
 

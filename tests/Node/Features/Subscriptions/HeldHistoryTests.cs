@@ -1,5 +1,4 @@
 using RaftCluster.Node.Operations.Retention;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Space;
 using static RaftCluster.Tests.Node.Features.Subscriptions.TestWorker;

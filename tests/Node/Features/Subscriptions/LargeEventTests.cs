@@ -1,6 +1,5 @@
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;

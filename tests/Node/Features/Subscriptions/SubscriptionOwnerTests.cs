@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.Node.Http.Feeds;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using static RaftCluster.Tests.Node.Http.LockCalls;
 
 namespace RaftCluster.Tests.Node.Http.Locks;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Operations.Supervision;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Http.Members;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http.Rows;

@@ -3,7 +3,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Subscriptions;
 using RaftCluster.Tests.Node.Platform.Budgets;
 

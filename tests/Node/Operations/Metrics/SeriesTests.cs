@@ -6,8 +6,6 @@ using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Operations.Metrics;
-using RaftCluster.Tests.Architecture;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Security;

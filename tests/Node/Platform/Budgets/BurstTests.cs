@@ -8,7 +8,6 @@ using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Etcd.Requests;

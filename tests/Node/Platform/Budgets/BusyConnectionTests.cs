@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using RaftCluster.Node.Platform.Connections;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Security;
 

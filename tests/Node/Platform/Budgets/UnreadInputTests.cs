@@ -4,7 +4,6 @@ using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.Node.Http;
 

@@ -1,5 +1,4 @@
 using System.Text;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 
 namespace RaftCluster.Tests.Node.Platform.Security;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Space;
-using RaftCluster.Tests.Node.Operations.Retention;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Platform.Space;

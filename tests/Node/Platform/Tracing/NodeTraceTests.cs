@@ -3,7 +3,6 @@ using System.Reflection;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Platform.Logging;
-using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Node.Platform.Tracing;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

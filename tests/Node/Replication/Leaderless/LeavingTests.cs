@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Replicas;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

@@ -2,7 +2,6 @@ using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

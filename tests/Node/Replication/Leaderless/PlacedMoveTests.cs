@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

@@ -2,7 +2,6 @@ using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

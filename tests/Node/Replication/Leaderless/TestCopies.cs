@@ -8,7 +8,6 @@ using RaftCluster.Node.Platform.Space;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
@@ -138,7 +137,7 @@ internal sealed class TestHolder : IAsyncDisposable
 
     public ShiftedTime Time { get; } = new();
 
-    public Platform.Security.LogLines Logged { get; } = new();
+    public LogLines Logged { get; } = new();
 
     public bool IsDiskLow { get; set; }
 

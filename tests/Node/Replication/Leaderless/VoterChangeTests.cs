@@ -1,5 +1,4 @@
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

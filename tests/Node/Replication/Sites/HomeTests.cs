@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using Answer = RaftCluster.Tests.Node.Http.Answer;
 

@@ -2,7 +2,6 @@ using RaftCluster.Node.Operations.Retention;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Platform.Security;
 using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Replication.Sites;

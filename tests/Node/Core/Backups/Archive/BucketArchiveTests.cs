@@ -345,7 +345,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         File.WriteAllText(file, right.Replace(S3Server.SecretKey, "wrong-secret", StringComparison.Ordinal));
         var time = new FakeTimeProvider();
         var options = new S3Options(Proxy.Endpoint, S3Options.DefaultRegion, file);
-        using var store = new S3Store(S3Url.Parse(_url)!, new(options, time, new Platform.Security.LogLines()));
+        using var store = new S3Store(S3Url.Parse(_url)!, new(options, time, new LogLines()));
         var rejection = await Assert.ThrowsAsync<S3RejectedException>(() => store.ListAsync(null, Token));
         Assert.DoesNotMatch($"wrong-secret|{S3Server.AccessKey}", rejection.Message);
 

@@ -2,7 +2,6 @@ using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Core.Backups.Archive.ArchivingNode;
 using ExitCode = RaftCluster.Node.ExitCode;
@@ -215,7 +214,7 @@ public sealed class OldArchiveTests : IAsyncLifetime
         Assert.Equal("aws:kms alias/backups", asked);
     }
 
-    [Fact, Long]
+    [Fact, Essential]
     public async Task Segments_that_the_journal_no_longer_names_are_removed()
     {
         await ArchiveAndAgeAsync();

@@ -3,7 +3,6 @@ using Amazon.S3.Model;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Core.Backups.Archive;

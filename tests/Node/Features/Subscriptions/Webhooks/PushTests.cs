@@ -2,7 +2,6 @@ using System.Net.Mime;
 using CloudNative.CloudEvents.SystemTextJson;
 using RaftCluster.Node.Features.Subscriptions.Webhooks;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions.Webhooks;

@@ -1,0 +1,55 @@
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>
+/// One leader a term, one entry an index, fresh reads, and progress with only a majority healed, from any reachable
+/// state. RAFT_SIMULATION_SEED states the first seed, and RAFT_SIMULATION_RUNS how many follow.
+/// </summary>
+public sealed class SimulationTests
+{
+    /// <summary>A run of real cores mostly waits.</summary>
+    private const int RunsAtOnce = 8;
+
+    [Fact, Essential]
+    public async Task Election_rules_keep_one_history_and_make_progress()
+    {
+        foreach (var seed in Seeds(3000))
+        {
+            AssertKept(await ModelCluster.RunAsync(seed), seed);
+        }
+    }
+
+    [Fact, Essential]
+    public async Task Leadership_comes_to_rest_at_the_best_voter()
+    {
+        foreach (var seed in Seeds(300))
+        {
+            AssertKept(await ModelCluster.RunWithPrioritiesAsync(seed), seed);
+        }
+    }
+
+    [Fact]
+    public async Task Seed_replays_the_election_rules_exactly()
+    {
+        foreach (var seed in Enumerable.Range(1, 20))
+        {
+            Assert.Equal((await ModelCluster.RunAsync(seed)).Lines, (await ModelCluster.RunAsync(seed)).Lines);
+        }
+    }
+
+    [Fact, Essential]
+    public Task Real_cores_keep_one_history_and_make_progress() =>
+        Parallel.ForEachAsync(
+            Seeds(48),
+            new ParallelOptions
+            {
+                MaxDegreeOfParallelism = RunsAtOnce,
+                CancellationToken = TestContext.Current.CancellationToken,
+            },
+            async (seed, _) => AssertKept(await CoreCluster.RunAsync(seed), seed)
+        );
+
+    private static void AssertKept(History history, int seed) =>
+        Assert.True(history.Violation is null, history.Report(seed));
+
+    private static IEnumerable<int> Seeds(int usual) => Enumerable.Range(SeedRange.First, SeedRange.Count ?? usual);
+}

@@ -1,0 +1,79 @@
+using System.Text.RegularExpressions;
+
+namespace RaftCluster.Tests.Documentation;
+
+/// <summary>A page of the documentation.</summary>
+/// <param name="Path">From the root of the working copy.</param>
+/// <param name="Text">All of it.</param>
+internal sealed partial record Page(string Path, string Text)
+{
+    private static readonly string[] _topPages = ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md"];
+
+    /// <summary>The README, the pages beside it, and everything under <c>docs</c>.</summary>
+    public static IReadOnlyList<Page> All { get; } = Of(Repository.Root);
+
+    /// <summary>Whether it only leads from the path that a page had in an earlier release to today's.</summary>
+    public bool IsRedirect => Text.StartsWith("This page has moved", StringComparison.Ordinal);
+
+    /// <summary>The pages of a source tree, which may be that of an earlier release.</summary>
+    public static List<Page> Of(string root) =>
+        [
+            .. from file in _topPages
+                .Select(name => System.IO.Path.Combine(root, name))
+                .Where(File.Exists)
+                .Concat(
+                    Directory
+                        .EnumerateFiles(System.IO.Path.Combine(root, "docs"), "*.md", SearchOption.AllDirectories)
+                        .Order(StringComparer.Ordinal)
+                )
+            select new Page(System.IO.Path.GetRelativePath(root, file).Replace('\\', '/'), File.ReadAllText(file)),
+        ];
+
+    /// <summary>Reads one.</summary>
+    public static Page Read(string path) => new(path, File.ReadAllText(System.IO.Path.Combine(Repository.Root, path)));
+
+    /// <summary>Its shell blocks.</summary>
+    public IEnumerable<ShellBlock> Blocks() =>
+        from Match block in Block().Matches(Text)
+        select new ShellBlock(Path, block.Groups["mark"].Value.Trim(), block.Groups["code"].Value);
+
+    /// <summary>The cells of each row of its tables, without those of the heads.</summary>
+    public IEnumerable<string[]> Rows() =>
+        from line in Text.Split('\n')
+        where line.StartsWith("| ", StringComparison.Ordinal)
+        select Cell().Split(line.Trim().Trim('|')).Select(cell => cell.Trim()).ToArray();
+
+    [GeneratedRegex(@"^```sh(?<mark>[^\n]*)\n(?<code>.*?)^```", RegexOptions.Singleline | RegexOptions.Multiline)]
+    private static partial Regex Block();
+
+    [GeneratedRegex(@"(?<!\\)\|")]
+    private static partial Regex Cell();
+}
+
+/// <summary>Commands that a page shows.</summary>
+/// <param name="Page">The page.</param>
+/// <param name="Mark">Everything behind the block's language.</param>
+/// <param name="Code">The commands.</param>
+internal sealed record ShellBlock(string Page, string Mark, string Code)
+{
+    /// <summary>Whether the commands have no mark, and so are typed at the tests' shared cluster.</summary>
+    public bool IsTyped => Mark.Length == 0;
+
+    /// <summary>Why no test can run them, as in <c>```sh not run: needs systemd</c>; otherwise null.</summary>
+    public string? WhyNotRun => After("not run:");
+
+    /// <summary>The script that runs them, as in <c>```sh run by: .ci/containers</c>; otherwise null.</summary>
+    public string? Runner => After("run by:");
+
+    /// <summary>Each command, the comment behind it, and the lines with <c>#&gt;</c> below it.</summary>
+    public IEnumerable<(string Command, string Comment, string[] Output)> Lines() =>
+        from line in Code.Replace("\\\n", " ", StringComparison.Ordinal)
+            .Replace("\n#> ", "\0", StringComparison.Ordinal)
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        let shown = line.Split('\0')
+        let parts = shown[0].Split(" # ", 2)
+        select (parts[0].Trim(), parts.Length > 1 ? parts[1].Trim() : "", shown[1..]);
+
+    private string? After(string prefix) =>
+        Mark.StartsWith(prefix, StringComparison.Ordinal) ? Mark[prefix.Length..].Trim() : null;
+}
