@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run --no-skips, chaos/nightly]
+        command: [.ci/run all --no-skips, chaos/nightly]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     # The scripts install Debian's packages, and need loop devices, control groups and namespaces.

@@ -34,11 +34,11 @@ public sealed class ShellBlockTests
     [Fact]
     public void Script_that_runs_a_pages_commands_is_part_of_the_whole_check()
     {
-        var check = File.ReadAllText(Path.Combine(Repository.Root, ".ci/run"));
+        var check = File.ReadAllText(Path.Combine(Repository.Root, ".ci/steps"));
 
         Assert.All(
             Page.All.SelectMany(page => page.Blocks()).Where(block => block.Runner is not null),
-            block => Assert.Contains($"\n{block.Runner} ", check, StringComparison.Ordinal)
+            block => Assert.Contains($"skippable {block.Runner}\n", check, StringComparison.Ordinal)
         );
     }
 }

@@ -13,7 +13,7 @@ public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shar
 
     [Theory]
     [InlineData("/usr/bin/etcdctl", "etcd's client of Debian's package etcd-client")]
-    [InlineData($"{Tool.Etcd35}/etcdctl", "etcd 3.5 where .ci/run unpacks it")]
+    [InlineData($"{Tool.Etcd35}/etcdctl", "etcd 3.5 where .ci/etcd unpacks it")]
     public async Task Etcdctl_commands_do_what_they_do_with_etcd(string program, string what)
     {
         Tool.Require(program, what);

@@ -348,10 +348,12 @@ public sealed class OldArchiveTests : IAsyncLifetime
             ? await backups.PrepareFullAsync(Token)
             : backups.PrepareIncrement(since, await backups.GatherLeaderlessRowsAsync(Token), out _)!;
         var moment = RestorableRange.Format(DateTimeOffset.UtcNow.AddTicks(10));
+        // The archive reaches that moment only by a file whose name has a later millisecond.
+        _ = TimeAfter(DateTimeOffset.UtcNow.AddMilliseconds(1).ToUnixTimeMilliseconds() * 1000);
         var before = _node.Node.Store.Applied;
         await _node.Node.SendAsync("DELETE", "/v1/tables/carts/rows/a");
         await SaveAsync(slow);
-        await SaveAsync(backups.PrepareSegment(before.Revision, DateTimeOffset.UtcNow.AddSeconds(1)));
+        await SaveAsync(backups.PrepareSegment(before.Revision, DateTimeOffset.UtcNow));
 
         var restore = await RestoreAsync("--to-time", moment);
         restore.Reaches(before);

@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.EndToEnd.Etcd;
 /// <summary>A program that others wrote, as it is installed.</summary>
 internal static class Tool
 {
-    /// <summary>Where <c>.ci/run</c> unpacks etcd 3.5: Debian's own package may be older.</summary>
+    /// <summary>Where <c>.ci/etcd</c> unpacks etcd 3.5: Debian's own package may be older.</summary>
     public const string Etcd35 = "/opt/etcd35/usr/bin";
 
     private static readonly TimeSpan _bound = TimeSpan.FromMinutes(2);

@@ -105,10 +105,10 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     }
 
     /// <summary>
-    /// The time of an entry, in a later millisecond than the previous one. The names of files have whole milliseconds,
+    /// The time, in a later millisecond than the previous one. The names of files have whole milliseconds,
     /// so they could not tell the two apart otherwise.
     /// </summary>
-    private static long TimeAfter(long previous)
+    public static long TimeAfter(long previous)
     {
         var millisecond = previous / TimeSpan.MicrosecondsPerMillisecond;
         SpinWait.SpinUntil(() => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() > millisecond);
