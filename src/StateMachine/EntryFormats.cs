@@ -189,6 +189,12 @@ public static class EntryFormats
     /// </summary>
     public const byte OfSubscriptionInfo = 6;
 
+    /// <summary>
+    /// The oldest format whose readers know a subscription's <c>keyColumn</c>, and filters that look into objects or
+    /// take <c>null</c> for text.
+    /// </summary>
+    public const byte OfSubscriptionOptions = 7;
+
     /// <summary>The oldest format that saves a subscription's progress as <see cref="ProgressPart.Delta"/>.</summary>
     public const byte OfProgressDeltas = 6;
 

@@ -82,10 +82,16 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         //   because ne:null asks for every row that has a value.
         var canOnlyBeText = type == ColumnKind.String && !isNullable && Comparison == Comparison.Equal;
         var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
+
+        // Release 0.4.0 takes dots as part of a name, null in a string column only as null, and a JSON string after a
+        // space as text with its quotes.
+        var isPaddedString = type == ColumnKind.Any && !Text.StartsWith('"') && Text.TrimStart().StartsWith('"');
+        var isNewSyntax = path.Length > 0 || (matchesText && canOnlyBeText) || isPaddedString;
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
         bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Quote(Text) : null)
         {
             Path = [.. path.Select(Encoding.UTF8.GetBytes)],
+            EntryFormat = isNewSyntax ? EntryFormats.OfSubscriptionOptions : EntryFormats.OfSubscriptions,
         };
         return null;
     }

@@ -64,7 +64,7 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     [InlineData("mail@shop")]
     public async Task Every_reader_is_a_worker_until_an_owner_is_stated(string name)
     {
-        var owner = await TokenAsync(name, "read");
+        var owner = await TokenAsync(name, "write");
         await _node.ExpectAsync(201, "PUT", One, Queue, owner);
         await _node.PutAsync("app/1", "v", Admin);
         var taken = await TakeAsync(One);
@@ -81,10 +81,26 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
         await _node.ExpectAsync(200, "POST", $"{One}/take", null, owner);
     }
 
+    [Fact]
+    public async Task Queue_that_a_reader_creates_is_closed_to_other_readers()
+    {
+        var other = await TokenAsync("other", "read");
+        await _node.ExpectAsync(201, "PUT", One, Queue, _reader);
+        await _node.ExpectAsync(200, "PUT", One, Queue, other);
+        await _node.ExpectAsync(200, "PUT", One, """{"hold":"1h",""" + Queue[1..], Admin);
+        await _node.PutAsync("app/1", "v", Admin);
+
+        await _node.ExpectAsync(403, "POST", $"{One}/take", null, other);
+        var claim = $$"""{"claim":{{(await TakeAsync(One)).Claim}} }""";
+        await _node.ExpectAsync(403, "POST", $"{One}/extend", claim, other);
+        await _node.ExpectAsync(403, "POST", $"{One}/settle", claim, other);
+    }
+
     [Theory]
+    [InlineData("""{"token":"mailer","hasQuota":true,"hasOwnIds":true,"madeWith":7}""", 200)]
     [InlineData("""{"token":"admin","hasQuota":false,"hasOwnIds":true}""", 200)]
     [InlineData("""{"token":"mailer","hasQuota":true,"hasOwnIds":true}""", 403)]
-    public async Task Queue_of_0_4_0_stays_closed_unless_an_administrator_owns_it(string row, int status)
+    public async Task Queue_of_an_earlier_release_keeps_its_workers(string row, int status)
     {
         await _node.ExpectAsync(201, "PUT", One, Queue, Admin);
         await _node.StoreOwnerAsync(One.Split('/')[^1], row);

@@ -34,8 +34,8 @@ internal static class SubscriptionChecks
 
     /// <summary>
     /// Checks that a caller who may see a subscription may also use it. That can discard work which others rely on, so
-    /// it needs the owner, or a token that could delete the rows as well. Any reader may be a worker until an owner is
-    /// stated.
+    /// it needs the owner, or a token that could delete the rows as well. Any reader may be a worker unless the
+    /// subscription is exclusive.
     /// </summary>
     public static Problem? AuthorizeUse(
         Caller? caller,

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
@@ -75,6 +76,19 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         return null;
+    }
+
+    protected override byte EntryFormatOf(RequestContext request, IRowReader rows, SubscriptionRow? existing)
+    {
+        // Programs repeat their definition at each start, which must not rule out a rollback.
+        var requested = input.Definition;
+        if (existing is not null && existing.Row.Value.Span.SequenceEqual(requested.ToJson()))
+        {
+            return EntryFormats.OfSubscriptions;
+        }
+
+        var table = request.Node.Definitions.Find(rows, requested.Table ?? TableNames.KeyValue, rows.Position.Revision);
+        return requested.EntryFormatIn(table?.Definition ?? TableDefinition.Free);
     }
 
     // A subscription that starts "from 0" first delivers the rows that exist at the revision RowsAt, which is otherwise
@@ -189,7 +203,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         {
             Token = token,
             HasQuota = token is not null && !isOwnedByAdmin,
-            IsStated = input.Owner is not null,
+            // A reader creates a queue for itself, while a writer or an administrator may create one for workers.
+            IsStated = input.Owner is not null || !SubscriptionChecks.MayWrite(request.Caller, input.Definition),
         };
     }
 

@@ -67,7 +67,8 @@ internal abstract class SubscriptionWrite(string name) : Write
             Definition: existing?.Row.Revision ?? 0
         );
         return Plan.Propose(
-            EntryCodec.EncodeTransaction(
+            EntryCodec.EncodeTransactionWithFormat(
+                EntryFormatOf(request, rows, existing),
                 Transaction.Of([unchanged, .. operations, new Operation.Get(SystemTables.Subscriptions, Key)])
             )
         );
@@ -101,6 +102,10 @@ internal abstract class SubscriptionWrite(string name) : Write
         SubscriptionRow? existing,
         List<Operation> operations
     );
+
+    /// <summary>The oldest entry format whose readers understand the texts that the write stores.</summary>
+    protected virtual byte EntryFormatOf(RequestContext request, IRowReader rows, SubscriptionRow? existing) =>
+        EntryFormats.OfSubscriptions;
 
     protected Operation Define(ReadOnlyMemory<byte> json) =>
         new Operation.Put(SystemTables.Subscriptions, Key, json, SystemTables.ContentType);

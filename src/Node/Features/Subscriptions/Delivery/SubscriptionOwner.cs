@@ -23,7 +23,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </param>
 internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasOwnIds)
 {
-    /// <summary>Whether a request has named the owner. Otherwise it is the subscription's creator.</summary>
+    /// <summary>Whether a request has named the owner, or a token that only reads has made itself the owner.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStated { get; init; }
 
@@ -31,7 +31,7 @@ internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasO
     public int? MadeWith { get; init; }
 
     /// <summary>
-    /// Whether other read-only tokens are forbidden to take its events. That holds once a request has named the owner.
+    /// Whether other read-only tokens are forbidden to take its events. That holds with <see cref="IsStated"/>.
     /// Release 0.4.0 did not record that, so its subscriptions are exclusive whenever the owner has a quota.
     /// </summary>
     [JsonIgnore]

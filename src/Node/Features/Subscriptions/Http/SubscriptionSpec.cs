@@ -84,7 +84,7 @@ internal static class SubscriptionSpec
                     "owner",
                     Text,
                     "The token that owns it; only an admin may name another. By default, its creator or current owner. "
-                        + "Once it is stated, other tokens that only read can't take events."
+                        + "If it is stated, or the creator only reads, other tokens that only read can't take events."
                 ),
                 Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
             ])
