@@ -20,10 +20,10 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
     public bool TakesBody => (bool)(_takesBody ??= Describe().Body is not null);
 
     /// <summary>
-    /// Returns the stored settings that apply to a request, such as the TTL of the lease that it renews. A body that
-    /// only repeats them is not rejected by <see cref="UnreadBody"/>.
+    /// Tells from this node's rows whether a request renews a lease or a lock; null if the verb renews nothing.
+    /// <see cref="UnreadBody"/> rejects no renewal, because the holder would lose what it holds.
     /// </summary>
-    public Func<Call, (string Name, string Value)[]>? StoredSettings { get; init; }
+    public Func<Call, bool>? IsRenewal { get; init; }
 
     /// <summary>Whether its requests may stay open for long: streams, long polls and waiters.</summary>
     public bool StaysOpen { get; init; }

@@ -166,7 +166,7 @@ internal static partial class Routes
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
         Get(ReadLease.RespondAsync, LeaseSpec.Get),
-        Exempt(Put(RenewLease.RespondAsync, LeaseSpec.Keep) with { StoredSettings = RenewLease.SettingsOf }),
+        Exempt(Put(RenewLease.RespondAsync, LeaseSpec.Keep) with { IsRenewal = static _ => true }),
         Exempt(Delete(EndLease.RespondAsync, LeaseSpec.End))
     )
     {
@@ -179,7 +179,7 @@ internal static partial class Routes
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
         Get(ReadLock.RespondAsync, LockSpec.Get),
-        Open(Put(AcquireLock.RespondAsync, LockSpec.Acquire)),
+        Open(Put(AcquireLock.RespondAsync, LockSpec.Acquire) with { IsRenewal = LockRequest.IsRenewal }),
         Exempt(Delete(ReleaseLock.RespondAsync, LockSpec.Release))
     )
     {

@@ -3,7 +3,9 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
 
@@ -12,8 +14,8 @@ namespace RaftCluster.Node.Http;
 /// <summary>
 /// Guards the endpoints that take their settings from the URL and the headers, and read no body. A client may put a
 /// setting into the body by mistake, as in <c>PUT /v1/locks/a</c> with <c>{"ttl":"60s"}</c>. The lock would silently
-/// get the default TTL, so <see cref="Route"/> has such a request rejected before its handler runs. Any other body
-/// passes, because some programs always send one.
+/// get the default TTL, so <see cref="Route"/> has such a request rejected before its handler runs. A body that asks
+/// for nothing new passes, because some programs always send one. A renewal always passes, with a warning if need be.
 /// </summary>
 internal static class UnreadBody
 {
@@ -32,7 +34,7 @@ internal static class UnreadBody
     }
 
     /// <summary>Reads the body, as JSON or as a form, and looks for a setting that would be ignored.</summary>
-    /// <returns>The error; null if the body names no setting.</returns>
+    /// <returns>The error; null if the request may run.</returns>
     public static async ValueTask<Problem?> CheckAsync(Call call, Route route, RouteVerb verb)
     {
         var (problem, body) = await RequestBody.ReadAsync(call, MaxLength);
@@ -49,17 +51,34 @@ internal static class UnreadBody
             return null;
         }
 
-        // A setting in the body is harmless if the same value is in effect anyway: from the URL, or as a stored
-        // setting, such as the TTL of the lease that is being renewed.
         var settings = SettingsOf(route, verb).Select(SettingOf).ToHashSet();
-        _ = QueryParameters.Read(call.Target.Query, out var query);
-        var inEffect = query.Remaining().Concat(verb.StoredSettings?.Invoke(call) ?? []).Select(MeaningOf).ToHashSet();
+        var inEffect = InEffect(call, route, verb);
         var ignored = Array.Find(
             members,
-            member => settings.Contains(SettingOf(member.Name)) && !inEffect.Contains(MeaningOf(member))
+            member =>
+                settings.Contains(SettingOf(member.Name))
+                && !inEffect.Contains(MeaningOf(member))
+                && !AsksForNothing(call, verb, member)
         );
         if (ignored.Name is not { } name)
         {
+            return null;
+        }
+
+        if (verb.IsRenewal?.Invoke(call) == false)
+        {
+            // This node may not have applied the grant yet.
+            using var deadline = call.StartDeadline();
+            if (await call.Api.Gate.ConfirmAsync(deadline.Token) is not ReadGateResult.Open and var closed)
+            {
+                return ReadAdmission.Rejection(closed, call.Options);
+            }
+        }
+
+        if (verb.IsRenewal?.Invoke(call) == true)
+        {
+            var setting = SettingsOf(route, verb).First(known => SettingOf(known) == SettingOf(name));
+            call.Response.Headers.Warning = $"299 - \"a renewal ignores {setting} in its body\"";
             return null;
         }
 
@@ -85,9 +104,89 @@ internal static class UnreadBody
         return route.Verbs.SelectMany(ParametersOf).Append("ttl");
     }
 
-    /// <summary>A setting and its value, in one form for all spellings, such as 60s and 1m.</summary>
-    private static (string Setting, string Value) MeaningOf((string Name, string Value) member) =>
-        (SettingOf(member.Name), Duration.TryParse(member.Value, out var time) ? Duration.Format(time) : member.Value);
+    /// <summary>The values that apply whatever the body says: from the URL, a header, or else by default.</summary>
+    private static HashSet<(string Setting, string Value)> InEffect(Call call, Route route, RouteVerb verb)
+    {
+        _ = QueryParameters.Read(call.Target.Query, out var query);
+        List<(string Name, string Value)> values = [.. query.Remaining()];
+        if (verb.StaysOpen && call.IsWrite)
+        {
+            // A request for a lock or for events waits only if its URL says so.
+            AddIfUnset("wait", "0s");
+        }
+
+        foreach (var (name, (_, header)) in RequestOptionNames.Parameters)
+        {
+            AddIfUnset(name, call.Request.Headers[header].FirstOrDefault());
+        }
+
+        AddIfUnset("wait", Duration.Format(call.Api.Options.Wait));
+        if (RequestRouter.Leaderless(call.Api, call.TableText)?.Definition.Leaderless is { } table)
+        {
+            AddIfUnset("r", QuorumText(table.R));
+            AddIfUnset("w", QuorumText(table.W));
+            AddIfUnset("sloppy", table.Sloppy);
+            // Such a table's reads are linearizable by default only with the default quorum.
+            AddIfUnset("consistency", table is { R: null, Sloppy: false } ? null : "local");
+        }
+
+        foreach (var parameter in route.Verbs.Prepend(verb).SelectMany(static one => one.Describe().Parameters))
+        {
+            AddIfUnset(RequestOptionNames.ParameterOf(parameter.Name), DefaultOf(parameter.Schema));
+        }
+
+        return [.. values.Select(MeaningOf)];
+
+        void AddIfUnset(string name, object? value)
+        {
+            if (value is not null && !values.Exists(known => known.Name == name))
+            {
+                values.Add((name, $"{value}"));
+            }
+        }
+    }
+
+    private static string QuorumText(int? quorum) =>
+        quorum switch
+        {
+            null => "majority",
+            LeaderlessSettings.All => "all",
+            _ => $"{quorum}",
+        };
+
+    private static object? DefaultOf(Schema schema) =>
+        schema.Keywords.GetValueOrDefault("default")
+        ?? (schema.Keywords.GetValueOrDefault("type") is "boolean" ? false : null);
+
+    /// <summary>Whether a member has the name of a setting, but no effect, such as the fence of an old grant.</summary>
+    private static bool AsksForNothing(Call call, RouteVerb verb, (string Name, string Value) member) =>
+        SettingOf(member.Name) switch
+        {
+            "WORKER" => true,
+            "PREFIX" or "START" or "END" or "AFTER" => member.Value.Length == 0,
+            "SESSION" => call.Api.Sessions.Read(member.Name, member.Value, out _, out _) is not null,
+            // The setting has a lock's name before the number.
+            "FENCE" => verb.IsRenewal is not null && member.Value.All(char.IsAsciiDigit),
+            _ => false,
+        };
+
+    /// <summary>A setting and its value, in one form for all spellings, such as 60, 60s and 1m.</summary>
+    private static (string Setting, string Value) MeaningOf((string Name, string Value) member)
+    {
+        var (setting, text) = (SettingOf(member.Name), member.Value);
+        var value = setting switch
+        {
+            "IFMATCH" or "IFNONEMATCH" => text.Trim('"'),
+            "TTL" or "WAIT" when Duration.TryParse($"{text}s", out var seconds) && !Duration.TryParse(text, out _) =>
+                Duration.Format(seconds),
+            _ when Duration.TryParse(text, out var time) => Duration.Format(time),
+            // A flag in a URL needs no value.
+            _ when text is "" or "True" => "true",
+            _ when text is "False" => "false",
+            _ => text,
+        };
+        return (setting, value);
+    }
 
     /// <summary>One word for all spellings of a setting, and for the names that clients have for it.</summary>
     private static string SettingOf(string name) =>
@@ -104,7 +203,7 @@ internal static class UnreadBody
             .Parameters.Where(static parameter => !parameter.IsInPath)
             .Select(static parameter => RequestOptionNames.ParameterOf(parameter.Name));
 
-    /// <summary>The members of a JSON object or of a form that have a value.</summary>
+    /// <summary>The members of a JSON object or of a form that have a value; a list once for each item.</summary>
     private static (string Name, string Value)[] MembersOf(byte[] body)
     {
         if (StrictJson.Check(body) is not null)
@@ -121,9 +220,12 @@ internal static class UnreadBody
                 .. json
                     .RootElement.EnumerateObject()
                     .Where(static member => member.Value.ValueKind != JsonValueKind.Null)
-                    .Select(static member => (member.Name, TextOf(member.Value))),
+                    .SelectMany(static member => ItemsOf(member.Value).Select(item => (member.Name, TextOf(item)))),
             ];
     }
+
+    private static JsonElement[] ItemsOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.Array ? [.. value.EnumerateArray()] : [value];
 
     private static string TextOf(JsonElement value) =>
         value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText();

@@ -13,6 +13,10 @@ public sealed class MisplacedSettingTests
     [InlineData("DELETE", "/v1/tables/t/rows/a", """{"ifMatch":1}""", "ifMatch")]
     [InlineData("DELETE", "/v1/kv/a", """{"if_revision":1}""", "if_revision")]
     [InlineData("GET", "/v1/kv", """{"consistency":"local"}""", "consistency")]
+    [InlineData("GET", "/v1/kv?consistency=local", """{"consistency":"linearizable"}""", "consistency")]
+    [InlineData("PUT", "/v1/locks/l", """{"wait":"5s"}""", "wait")]
+    [InlineData("PUT", "/v1/locks/l?guard=a", """{"guard":["a",""]}""", "guard")]
+    [InlineData("DELETE", "/v1/kv?prefix=a", """{"fence":17}""", "fence")]
     public async Task Setting_in_a_body_that_is_not_read_is_rejected(
         string verb,
         string target,
@@ -32,6 +36,8 @@ public sealed class MisplacedSettingTests
     [InlineData("null")]
     [InlineData("any text")]
     [InlineData("""{"comment":"nightly","ttl":null,"owner":"me"}""")]
+    [InlineData("""{"host":"web1","session":"abc","fence":7}""")]
+    [InlineData("""{"ttl":10,"wait":0,"guard":[],"guardTable":"kv","durability":"quorum"}""")]
     public async Task Body_without_another_setting_passes(string body)
     {
         await using var node = await TestNode.LeaderAsync();
@@ -41,7 +47,14 @@ public sealed class MisplacedSettingTests
 
     [Theory]
     [InlineData("PUT", "/v1/leases/1", """{"id":1,"ttl":"600s"}""", 200)]
-    [InlineData("PUT", "/v1/leases/1", """{"Ttl":"2h"}""", 400)]
+    [InlineData("PUT", "/v1/leases/1", """{"Ttl":"2h"}""", 200)]
+    [InlineData("PUT", "/v1/leases/1", """{"ttl":600}""", 200)]
+    [InlineData("PUT", "/v1/locks/l?owner=j%C3%BCrgen", """{"fence":2,"lease":2,"ttl":"1m"}""", 200)]
+    [InlineData("PUT", "/v1/locks/l?owner=other", """{"ttl":"1m"}""", 400)]
+    [InlineData("GET", "/v1/kv/a", """{"consistency":"linearizable"}""", 200)]
+    [InlineData("GET", "/v1/kv?keys", """{"keys":true,"count":false,"order":"asc","prefix":""}""", 200)]
+    [InlineData("POST", "/v1/subscriptions/s/take", """{"most":100,"worker":"w"}""", 200)]
+    [InlineData("POST", "/v1/subscriptions/s/take", """{"most":1}""", 400)]
     [InlineData("DELETE", "/v1/leases/1", """{"id":1,"ttl":"10m"}""", 200)]
     [InlineData("PUT", "/v1/locks/l?owner=j%C3%BCrgen&ttl=60s", """{"owner":"j\u00fcrgen","ttl":"1m"}""", 200)]
     [InlineData("DELETE", "/v1/locks/l?owner=j%C3%BCrgen", """{"name":"l","fence":2,"ttl":"1m"}""", 200)]
@@ -57,8 +70,38 @@ public sealed class MisplacedSettingTests
         await node.WriteAsync("POST", "/v1/leases", """{"ttl":"10m"}""");
         await node.WriteAsync("PUT", "/v1/locks/l?owner=j%C3%BCrgen&ttl=1m");
         await node.WriteAsync("PUT", "/v1/kv/a", "v");
+        await node.WriteAsync("PUT", "/v1/subscriptions/s", "{}");
 
         Assert.Equal(status, (await node.SendAsync(verb, target, body)).Status);
+    }
+
+    [Theory]
+    [InlineData("""{"consistency":"local"}""", 200, "Raft-Consistency: local")]
+    [InlineData("""{"fallback":"leader"}""", 400, "Raft-Fallback: fail")]
+    [InlineData("""{"r":1,"sloppy":false}""", 200)]
+    [InlineData("""{"consistency":"linearizable"}""", 400)]
+    public async Task Headers_and_the_table_decide_what_is_in_effect(string body, int status, params string[] headers)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/tables/t", """{"leaderless":{"r":1}}""");
+
+        Assert.Equal(status, (await node.SendAsync("GET", "/v1/tables/t/rows", body, headers)).Status);
+    }
+
+    [Fact]
+    public async Task Renewal_passes_with_a_warning_at_a_follower_that_lacks_the_grant()
+    {
+        var pair = await TestNode.PairAsync();
+        await using var leader = pair.Leader;
+        await using var follower = pair.Follower;
+        follower.Consensus.IsCutOff = true;
+        await leader.WriteAsync("PUT", "/v1/locks/l?owner=me&ttl=1h");
+        follower.Consensus.BeforeReadIndex = follower.Consensus.Reconnect;
+
+        var renewed = await follower.SendAsync("PUT", "/v1/locks/l?owner=me", """{"TTL":"2h"}""");
+
+        Assert.Equal((200, "299 - \"a renewal ignores ttl in its body\""), (renewed.Status, renewed["Warning"]));
+        Assert.Equal("1h", renewed.Json.GetProperty("ttl").GetString());
     }
 
     [Fact]

@@ -117,7 +117,7 @@ internal static class FeedSpec
                 ),
                 InQuery(
                     "format",
-                    Words("json", "debezium"),
+                    Words("json", "debezium").Default("json"),
                     "debezium: each change is an event of its own, in Debezium's envelope. Lines are then the default, "
                         + "and have no notices between them."
                 ),

@@ -1,8 +1,6 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Http.Leases;
 
@@ -17,20 +15,6 @@ internal static class RenewLease
         var problem =
             LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options);
         return problem is not null ? call.RejectAsync(problem) : LeaseRequests.KeepAliveAsync(call, id);
-    }
-
-    /// <summary>
-    /// The lease's stored TTL; empty if this node does not know the lease. A renewal can't change the TTL, so
-    /// <see cref="UnreadBody"/> rejects a body that names any other.
-    /// </summary>
-    public static (string Name, string Value)[] SettingsOf(Call call)
-    {
-        using var rows = call.ReadRows();
-        return
-            LeasePath.Read(call, out var id) is null
-            && rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), rows.Position.Revision) is { } lease
-            ? [("ttl", LeasePath.FormatTtl(LeaseRecord.Read(lease.Value.Span).TtlMs))]
-            : [];
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.LeaseTime lease)

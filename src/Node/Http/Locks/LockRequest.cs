@@ -54,6 +54,16 @@ internal static class LockRequest
         return problem;
     }
 
+    /// <summary>Whether the request's owner already holds the lock, or has a position in its queue.</summary>
+    public static bool IsRenewal(Call call)
+    {
+        var named = Array.Find(call.Query.Remaining(), static parameter => parameter.Name == "owner").Value;
+        return (named ?? call.Options.IdempotencyKey) is { } owner
+            && LockPath.Read(call, out var name) is null
+            && call.Api.LockQueue.Read(name).Row is { } row
+            && (row.Holder?.Owner == owner || row.Waiters.Any(waiter => waiter.Owner == owner));
+    }
+
     /// <summary>
     /// The owner for a request that names none, by which it finds its position in the queue again. It is the
     /// idempotency key, which a retry repeats, or else a new id that is forwarded to the leader.
