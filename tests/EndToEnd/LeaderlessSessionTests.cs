@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd;
@@ -32,6 +33,17 @@ public sealed class LeaderlessSessionTests : ClusterTests
         }
 
         Assert.Equal("some-replicas", (await GetAsync($"{Rows}/0?consistency=linearizable")).Headers[Covers]);
+        third.Pause();
+        await Eventually.HoldsAsync(
+            "a read that does not spend its half second on the silent replica",
+            async () =>
+            {
+                var begun = Stopwatch.GetTimestamp();
+                var read = await GetAsync($"{Rows}/0?consistency=session");
+                return read.Status == 200 && Stopwatch.GetElapsedTime(begun) < TimeSpan.FromMilliseconds(450);
+            }
+        );
+
         await third.KillAsync();
         foreach (var target in (string[])[$"{Rows}/0?consistency=session", $"{Rows}?consistency=session"])
         {

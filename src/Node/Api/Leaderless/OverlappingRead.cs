@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class OverlappingRead
 {
-    /// <summary>How long a read waits for a silent replica, if it may go on without it.</summary>
+    /// <summary>How long a read that may fall back waits for a replica that is not known to be down.</summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Reads with enough replicas if it can, and otherwise with <paramref name="usual"/>.</summary>
@@ -66,6 +66,10 @@ internal static class OverlappingRead
         }
 
         // Try the strict quorum briefly. A range read skips that once an earlier page has fallen back.
+        strict = strict with
+        {
+            SkipsDown = true,
+        };
         if (request.Covers is null)
         {
             using var limit = Deadline.Start(

@@ -180,7 +180,7 @@ internal sealed class PlacedPage(
 
     /// <summary>
     /// Whether a response may still come that the read needs. A sloppy read that has enough does not wait for nodes
-    /// that seem down.
+    /// that seem down, nor does a strict one with <c>SkipsDown</c>.
     /// </summary>
     private bool IsWorthWaiting(CancellationToken cancellation)
     {
@@ -189,8 +189,8 @@ internal sealed class PlacedPage(
             return false;
         }
 
-        var lacksResponses = CheckQuorums(options) is not null;
-        return lacksResponses || !_pending.TrueForAll(request => IsDown(request.Node));
+        var waitsForDown = options is not { SkipsDown: true, Sloppy: false } && CheckQuorums(options) is not null;
+        return waitsForDown || !_pending.TrueForAll(request => IsDown(request.Node));
     }
 
     /// <summary>

@@ -14,6 +14,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
     /// <summary>
+    /// Whether a read misses its quorum rather than wait for replicas that seem down. It still queries them, so that
+    /// their return is noticed.
+    /// </summary>
+    public bool SkipsDown { get; init; }
+
+    /// <summary>
     /// This quorum, lowered to no more than a majority of each set. That is enough for the read phase of a write.
     /// </summary>
     public Quorum AtMostMajority() =>

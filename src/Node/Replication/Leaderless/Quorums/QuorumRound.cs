@@ -24,7 +24,7 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     public const int NoReplica = -1;
 
     // Each mask has one bit for each replica, by its index: a cluster has at most 64 members. A replica has finished
-    // once it has succeeded or failed. One that seems down has not finished yet, and only a sloppy request records it.
+    // once it has succeeded or failed. One that seems down has not finished yet.
     private ulong _finished;
     private ulong _down;
     private ulong _succeeded;
@@ -42,12 +42,12 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     public abstract void OnResponse(int replicaIndex, ReplicaResponse? response);
 
     /// <summary>
-    /// Reports that a replica is slow, or seems down. Only a sloppy request stops waiting for one that seems down. Its
-    /// response may still come.
+    /// Reports that a replica is slow, or seems down. Only a sloppy request, or one with <c>SkipsDown</c>, stops
+    /// waiting for one that seems down. Its response may still come.
     /// </summary>
     public virtual void OnDelay(int replicaIndex, bool isDown)
     {
-        if (isDown && quorum.IsSloppy)
+        if (isDown && (quorum.IsSloppy || quorum.SkipsDown))
         {
             Interlocked.Or(ref _down, 1ul << replicaIndex);
             CompleteIfFinished();

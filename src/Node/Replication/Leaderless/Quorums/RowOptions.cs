@@ -31,6 +31,9 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// <summary>Whether that record is charged as rewritten, because the request stores its content again.</summary>
     public bool RewritesRecord { get; init; }
 
+    /// <inheritdoc cref="Quorum.SkipsDown"/>
+    public bool SkipsDown { get; init; }
+
     /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
     public RowOutcome? CheckAgainst(int replicas)
     {
@@ -70,7 +73,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         neededNext = !isWrite && Mutant.Is(PlacementMutants.ReadOldOnly) ? 0 : neededNext;
 #endif
         var needed = Resolve(requested, Math.Max(1, replicaSet.Replicas));
-        return new Quorum(replicaSet, needed, neededNext, IsSloppy: Sloppy == true);
+        return new Quorum(replicaSet, needed, neededNext, IsSloppy: Sloppy == true) { SkipsDown = SkipsDown };
     }
 
     /// <summary>

@@ -190,18 +190,25 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         var pending = new List<(string Node, Task<ReplicaPage?> Page)>();
         while (pages.Count < quorum.Needed && !cancellation.IsCancellationRequested)
         {
+            var skipsDown = quorum.SkipsDown && pages.Count > 0;
             if (notYetQueried.TryDequeue(out var node))
             {
                 pending.Add((node, FetchAsync(quorum, node, localPage)));
+                if (skipsDown && IsDown(node))
+                {
+                    continue;
+                }
             }
             else if (pending.Count == 0)
             {
                 // No replica is left to query or to wait for.
                 break;
             }
-            else if (quorum.MayContinueWith(pages.Count) && pending.TrueForAll(fetch => IsDown(fetch.Node)))
+            else if (
+                (skipsDown || quorum.MayContinueWith(pages.Count)) && pending.TrueForAll(fetch => IsDown(fetch.Node))
+            )
             {
-                // A sloppy read has a page, and the remaining replicas seem down.
+                // The read has a page, and the remaining replicas seem down.
                 break;
             }
 
