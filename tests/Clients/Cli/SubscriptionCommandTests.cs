@@ -126,6 +126,40 @@ public sealed class SubscriptionCommandTests
     }
 
     [Theory]
+    [InlineData("\n", false, ExitCodes.Interrupted)]
+    [InlineData("Y\r\n", false, ExitCodes.Ok)]
+    [InlineData("", true, ExitCodes.Ok)]
+    [InlineData("", false, ExitCodes.Ok, "--yes")]
+    public async Task Create_names_what_it_removes_and_asks_a_person(
+        string answer,
+        bool isInScript,
+        int exitCode,
+        params string[] more
+    )
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Subscriptions.Pusher = new Node.Features.Subscriptions.TestPusher();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        string[] create = ["create", "paid", "--table", "t", "--where", "a:eq:1", "--url", "https://a.example"];
+        await SayAsync(node, [.. create, "--where", "b:eq:2", "--header", "X-Key: hidden", "--hold", "5h"]);
+        var prompt = new Prompt
+        {
+            Endpoints = node.Self.Url.ToString(),
+            IsTyped = true,
+            IsInteractive = true,
+            IsInScript = isInScript,
+            Input = answer,
+        };
+
+        var code = await prompt.RunAsync(["--timeout", "2m", "subscription", .. create, "--retries", "1m", .. more]);
+
+        Assert.Equal(exitCode, code);
+        Assert.Contains("name: hold 5h; where b:eq:2; push.headers X-Key\n", prompt.Error, StringComparison.Ordinal);
+        var stored = await node.GetAsync("/v1/subscriptions/paid");
+        Assert.Equal(code != ExitCodes.Ok, stored.Text.Contains("X-Key", StringComparison.Ordinal));
+    }
+
+    [Theory]
     [InlineData("replay jobs", "either --from or --dead")]
     [InlineData("replay jobs --from soon", "not 'soon'")]
     [InlineData("create jobs --most many", "--most takes an integer")]

@@ -22,6 +22,35 @@ internal static class DefinitionJson
         return [.. names.Where(name => before.GetValueOrDefault(name) != after.GetValueOrDefault(name))];
     }
 
+    /// <summary>
+    /// Returns the stored settings that the specified definition omits, with their values, such as <c>where a:eq:1</c>.
+    /// </summary>
+    internal static IEnumerable<string> Removals(JsonObject stored, JsonObject specified) =>
+        from name in Differences(stored, specified)
+        let after = Find(specified, name)
+        from value in Find(stored, name) switch
+        {
+            JsonObject headers => headers
+                .Select(static header => header.Key)
+                .Except(
+                    (after as JsonObject ?? []).Select(static header => header.Key),
+                    StringComparer.OrdinalIgnoreCase
+                ),
+            JsonArray list when name is "where" or "changed" => TextsOf(list).Except(TextsOf(after)),
+            var before when before is null || after is not null => [],
+            // A URL may have a secret, and deployments log what they print.
+            _ when name == "push.url" => [""],
+            JsonArray list => [string.Join(',', TextsOf(list))],
+            var before => [$"{before}"],
+        }
+        select $"{name} {value}".TrimEnd();
+
+    private static JsonNode? Find(JsonObject definition, string name) =>
+        name.Split('.') is ["push", var inner] ? (definition["push"] as JsonObject)?[inner] : definition[name];
+
+    private static IEnumerable<string> TextsOf(JsonNode? list) =>
+        (list as JsonArray ?? []).Select(static item => $"{item}");
+
     /// <summary>Returns the stored definition, overridden by the specified properties. Headers are merged.</summary>
     internal static JsonObject Merge(JsonObject stored, JsonObject specified)
     {

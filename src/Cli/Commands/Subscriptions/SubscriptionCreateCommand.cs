@@ -85,6 +85,10 @@ internal static class SubscriptionCreateCommand
         {
             Description = "With --format debezium: adds the row's key to the columns of a table's rows.",
         };
+        var yes = new Option<bool>("--yes")
+        {
+            Description = "Removes stored settings without the question that a terminal gets.",
+        };
         var command = new Command(
             "create",
             "Makes a subscription, or replaces its definition. Prints a new webhook's signing secret, this once. "
@@ -95,6 +99,7 @@ internal static class SubscriptionCreateCommand
             change,
             noReplace,
             keyColumn,
+            yes,
         };
         var options = Array.ConvertAll(
             _options,
@@ -136,7 +141,8 @@ internal static class SubscriptionCreateCommand
                     subscription,
                     definition,
                     merges: source is null && context.Parsed.GetValue(change),
-                    mayReplace: !context.Parsed.GetValue(noReplace)
+                    mayReplace: !context.Parsed.GetValue(noReplace),
+                    asks: Confirmation.CanAsk(context) && !context.Parsed.GetValue(yes)
                 );
             }
         );
@@ -164,12 +170,14 @@ internal static class SubscriptionCreateCommand
     /// <param name="definition">What the command line specifies.</param>
     /// <param name="merges">Whether that changes parts of the stored definition, instead of replacing it.</param>
     /// <param name="mayReplace">Whether the stored definition may become another one.</param>
+    /// <param name="asks">Whether a person must agree before stored settings are removed.</param>
     private static async Task<int> DefineAsync(
         CommandContext context,
         SubscriptionClient subscription,
         JsonObject definition,
         bool merges,
-        bool mayReplace
+        bool mayReplace,
+        bool asks
     )
     {
         var changed = "";
@@ -187,6 +195,17 @@ internal static class SubscriptionCreateCommand
                     "precondition-failed",
                     $"subscription '{existing.Name}' is there already, and differs in {changed}"
                 );
+            }
+
+            if (!merges && string.Join("; ", DefinitionJson.Removals(stored, definition)) is [_, ..] removed)
+            {
+                await context.Terminal.Error.WriteLineAsync(
+                    $"raftctl: this removes the settings that it does not name: {RowText.Printable(removed)}"
+                );
+                if (asks)
+                {
+                    await Confirmation.AskAsync(context, "Remove them?");
+                }
             }
         }
 

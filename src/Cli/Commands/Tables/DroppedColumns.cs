@@ -8,10 +8,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class DroppedColumns
 {
-    /// <summary>Whether a person at a terminal runs the command, and so can answer a question.</summary>
-    internal static bool CanAsk(CommandContext context) =>
-        context.Terminal is { IsTyped: true, IsInteractive: true, IsInScript: false } && !context.Json;
-
     /// <exception cref="DeclinedException">The person did not agree.</exception>
     internal static async Task ReviewAsync(
         CommandContext context,
@@ -26,22 +22,13 @@ internal static class DroppedColumns
             return;
         }
 
-        var error = context.Terminal.Error;
-        await error.WriteLineAsync(
+        await context.Terminal.Error.WriteLineAsync(
             $"raftctl: this drops the columns that it does not name: {RowText.Printable(dropped)}. "
                 + "'raftctl table add-column' adds one and keeps the others."
         );
         if (asks)
         {
-            await error.WriteAsync("Drop them? [y/N] ");
-            using var input = new StreamReader(context.Terminal.In, leaveOpen: true);
-            if ((await input.ReadLineAsync(context.Cancellation))?.Trim().ToUpperInvariant() is not ("Y" or "YES"))
-            {
-                throw new DeclinedException();
-            }
+            await Confirmation.AskAsync(context, "Drop them?");
         }
     }
 }
-
-/// <summary>A person has answered a question with no.</summary>
-internal sealed class DeclinedException() : Exception("nothing changed");

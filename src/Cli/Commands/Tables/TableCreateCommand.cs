@@ -263,7 +263,7 @@ internal sealed class TableCreateCommand
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
     }
 
-    private bool Asks(CommandContext context) => DroppedColumns.CanAsk(context) && !context.Parsed.GetValue(_yes);
+    private bool Asks(CommandContext context) => Confirmation.CanAsk(context) && !context.Parsed.GetValue(_yes);
 
     /// <summary>Returns a definition with the parts replaced that the command line specifies.</summary>
     private TableDefinition ApplyOptions(ParseResult parsed, TableDefinition found) =>

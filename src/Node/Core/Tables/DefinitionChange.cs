@@ -137,6 +137,16 @@ internal static class DefinitionChange
         where !checks.Exists(check => check.After.Name == column.Name)
         select new ColumnCheck(Before: null, column, Error: null);
 
+    /// <summary>The columns that may reject a row which the earlier definition accepts.</summary>
+    public static IEnumerable<string> Narrowed(TableDefinition before, TableDefinition after) =>
+        from column in before.IsFree || after.IsFree ? [] : after.Columns
+        let at = before.IndexOf(column.Name)
+        where
+            at < 0
+                ? column is { Nullable: false, Default: null }
+                : WhyRowsMayNotFit(before.Columns[at], column) is not null
+        select column.Name;
+
     /// <summary>
     /// The error to report if a row does not fit a changed column; null if all rows certainly fit. <c>before</c> is
     /// null for a new column.

@@ -34,6 +34,10 @@ internal static class HiddenColumns
             yield return $"the rows keep their values of {string.Join(", ", dropped)}, and show them if the earlier "
                 + "definition is sent again. To start from a default, give that column a new name";
         }
+        else if (dropped.Count > 0)
+        {
+            yield return $"the table no longer has {string.Join(", ", dropped)}, and rejects rows with such a column";
+        }
 
         var returning = FindStored(rows, table, Missing(after, before));
         if (returning.Count > 0)

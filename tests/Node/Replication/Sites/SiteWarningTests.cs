@@ -130,6 +130,24 @@ public sealed class SiteWarningTests
         );
     }
 
+    [Theory]
+    [InlineData("""{"name":"a","type":"any"}""", "narrows a,")]
+    [InlineData("""{"name":"a","type":"string","nullable":true}""", "narrows a,")]
+    [InlineData("""{"name":"a","type":"any","nullable":true},{"name":"b","type":"any"}""", "narrows b,")]
+    [InlineData("""{"name":"b","type":"any","nullable":true}""", "no longer has a,")]
+    public async Task Definition_warns_once_when_it_rejects_rows_that_fitted(string columns, string warning)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"a","type":"any","nullable":true}]}""");
+
+        var changed = await node.SendAsync("PUT", Table, $$"""{"columns":[{{columns}}]}""");
+        var repeated = await node.SendAsync("PUT", Table, $$"""{"columns":[{{columns}}]}""");
+
+        var only = Assert.Single(changed.Json.GetProperty("warnings").EnumerateArray());
+        Assert.Contains(warning, only.GetString(), StringComparison.Ordinal);
+        Assert.False(repeated.Json.TryGetProperty("warnings", out _));
+    }
+
     [Fact]
     public async Task Table_that_is_placed_on_as_many_as_vote_is_logged()
     {
