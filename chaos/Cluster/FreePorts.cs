@@ -108,7 +108,8 @@ internal static class FreePorts
             ? (int.Parse(first, CultureInfo.InvariantCulture), int.Parse(last, CultureInfo.InvariantCulture) + 1)
             : (10_000, 32_000);
 
-    private static bool IsFree(int port)
+    /// <summary>Whether nothing listens on a port.</summary>
+    public static bool IsFree(int port)
     {
         // The probe does not listen: a process that another thread is starting briefly inherits the socket, which would
         // keep the port in use.

@@ -240,7 +240,15 @@ internal sealed partial class FloodClient
         }
 
         var code = (int)socket.CloseStatus!.Value;
-        await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, "", End);
+        try
+        {
+            await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, "", End);
+        }
+        catch (WebSocketException)
+        {
+            // The client has its close code. A node without memory waits only briefly for this acknowledgement.
+        }
+
         if (code == 1013)
         {
             CountOverload("closed with 1013");

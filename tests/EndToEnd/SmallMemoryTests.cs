@@ -12,7 +12,8 @@ public sealed class SmallMemoryTests : ClusterTests
 
     private protected override int Count => 1;
 
-    private protected override string[] Options => ["--max-value", "4MiB", "--wait", "60s"];
+    // One entry rewrites half a gigabyte, which takes minutes on a busy machine. These tests judge only memory.
+    private protected override string[] Options => ["--max-value", "4MiB", "--wait", "10m"];
 
     [Fact]
     public async Task Requests_on_the_largest_rows_stay_within_the_memory()

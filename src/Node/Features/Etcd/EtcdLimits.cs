@@ -21,9 +21,6 @@ internal static class EtcdLimits
     /// <summary>The minimum TTL of a lease, in seconds. A shorter one is raised to this.</summary>
     public const long MinLease = 2;
 
-    /// <summary>The timeout of a request that has arrived, unless its client's deadline is earlier.</summary>
-    public static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(7);
-
     /// <summary>How long a client that requires a leader waits for one. An election takes less.</summary>
     public static readonly TimeSpan MaxLeaderless = TimeSpan.FromSeconds(3);
 

@@ -278,16 +278,16 @@ internal sealed class EtcdServer(Http.HttpServices api)
         ResponseMeter? budget = null;
         for (var runs = 0; ; runs++)
         {
-            // The deadline bounds the waits of one run: by what is left of the client's timeout, or by MaxWait.
+            // The deadline bounds the waits of one run: by what is left of the client's timeout, or by --etcd-wait.
             var left = clientTimeout - api.Time.GetElapsedTime(startedAt);
-            using var deadline = Deadline.Start(Within(left, EtcdLimits.MaxWait), api.Time);
+            using var deadline = Deadline.Start(Within(left, api.Options.EtcdWait), api.Time);
             var call = CreateCall(http, credentials, deadline, budget, streamLimit?.Token ?? http.Aborted);
 
             // The caller's token may have ended during a wait.
             var hasWaited = arrivedAtOnce is null || runs > 0;
             var reply =
                 (hasWaited ? call.Readmit() : null)
-                ?? await RunAsync(call, method, stream, request, usesClientTimeout: left < EtcdLimits.MaxWait);
+                ?? await RunAsync(call, method, stream, request, usesClientTimeout: left < api.Options.EtcdWait);
 
             // A unary call that is rejected as overloaded has changed nothing, so it may run again. If it lacked memory
             // for its response, wait for that memory, which the next run inherits.
@@ -315,9 +315,9 @@ internal sealed class EtcdServer(Http.HttpServices api)
     /// has waited in a queue, such as that of long reads. It may queue again if enough time is left. One that was
     /// rejected early is not repeated, because that would be a busy loop.
     /// </summary>
-    private static bool DeservesAnotherRun(EtcdMethod method, Deadline lastRun, TimeSpan waitLeft)
+    private bool DeservesAnotherRun(EtcdMethod method, Deadline lastRun, TimeSpan waitLeft)
     {
-        var halfOfRun = EtcdLimits.MaxWait / 2;
+        var halfOfRun = api.Options.EtcdWait / 2;
         return method.AccessesRows && waitLeft > halfOfRun && lastRun.Remaining < halfOfRun;
     }
 

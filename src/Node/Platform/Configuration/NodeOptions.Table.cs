@@ -299,6 +299,9 @@ public sealed partial record NodeOptions
     [CustomOption("etcd-version", "VERSION", "the version reported to etcd's clients")]
     public Version EtcdVersion { get; init; } = DefaultEtcdVersion;
 
+    [TimeOption("etcd-wait", "1s", "10m", "the timeout of an etcd client's call, unless its deadline is earlier")]
+    public TimeSpan EtcdWait { get; init; } = TimeSpan.FromSeconds(7);
+
     [SizeOption("etcd-max-request", "1", "10MiB", "the maximum size of an etcd client's write")]
     public int EtcdMaxRequest { get; init; } = DefaultEtcdMaxRequest;
 

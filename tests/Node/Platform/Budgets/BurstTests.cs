@@ -2,7 +2,6 @@ using System.Net;
 using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Budgets;
@@ -100,7 +99,7 @@ public sealed class BurstTests : IAsyncLifetime
         var put = _client.FailAsync("KV/Put", Put("b", Length));
         await Eventually.HoldsAsync("it waits", () => throttle.Waiting == 1);
 
-        TestClock.Current.Advance(EtcdLimits.MaxWait * 0.8);
+        TestClock.Current.Advance(_node.Services.Options.EtcdWait * 0.8);
         await Eventually.HoldsAsync("it waits again, or has ended", () => throttle.Waiting == 1 || put.IsCompleted);
         release.SetResult(true);
 

@@ -26,7 +26,7 @@ internal sealed class EditorSocket : IDisposable
     /// <summary>The longest reason that fits into a WebSocket close frame (RFC 6455).</summary>
     private const int MaxReasonBytes = 123;
 
-    private static readonly TimeSpan _closeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _minCloseTimeout = TimeSpan.FromSeconds(5);
 
     // For a request that got no slot in the budget of open requests, and so must not stay open for long.
     private static readonly TimeSpan _closeTimeoutOverBudget = TimeSpan.FromMilliseconds(100);
@@ -57,6 +57,11 @@ internal sealed class EditorSocket : IDisposable
     }
 
     public WebSocket Socket { get; }
+
+    // An editor that still sends after this time gets a reset instead of the close code. So it grows with the timeout
+    // of requests, which an operator raises for slow clients.
+    private TimeSpan CloseTimeout =>
+        _call.Api.Options.Wait > _minCloseTimeout ? _call.Api.Options.Wait : _minCloseTimeout;
 
     /// <summary>
     /// Whether a request opens a WebSocket. If so, a token among its subprotocols is copied into the Authorization
@@ -162,7 +167,7 @@ internal sealed class EditorSocket : IDisposable
             if (
                 await CompletesWithinAsync(_sending, stall)
                 && await CompletesWithinAsync(SendCloseAsync(Socket, closing), stall)
-                && await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : _closeTimeout)
+                && await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : CloseTimeout)
             )
             {
                 return;

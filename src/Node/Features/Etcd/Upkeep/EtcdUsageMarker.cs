@@ -43,7 +43,7 @@ internal sealed class EtcdUsageMarker(NodeServices api)
 
     private async Task ProposeAsync()
     {
-        using var deadline = Deadline.Start(EtcdLimits.MaxWait, api.Time);
+        using var deadline = Deadline.Start(api.Options.EtcdWait, api.Time);
         var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
         var isRecorded = await ProposalPath.RunAsync(
             new InternalRequest(api),

@@ -24,16 +24,13 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
     /// <summary>Sends the file, followed by its SHA-256, which etcd's tools expect.</summary>
     public async ValueTask<EtcdStatus> SaveAsync(EtcdCall call, IEtcdStream stream)
     {
-        using (call.Deadline.ExpireWith(call.Aborted))
+        var (request, error) = await stream.ReadAsync(SnapshotRequest.Parser, call.Aborted);
+        if (request is null)
         {
-            var (request, error) = await stream.ReadAsync(SnapshotRequest.Parser, call.Deadline.Token);
-            if (request is null)
-            {
-                return error ?? new EtcdStatus(StatusCode.Internal, "grpc: a request message is expected");
-            }
-
-            await stream.EndReadingAsync(call.Deadline.Token);
+            return error ?? new EtcdStatus(StatusCode.Internal, "grpc: a request message is expected");
         }
+
+        await stream.EndReadingAsync(call.Aborted);
 
         // A client that stops reading must not keep the backup slot and the disk space.
         await using var stallTimer = api.Time.CreateTimer(

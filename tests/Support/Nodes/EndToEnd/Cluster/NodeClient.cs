@@ -8,8 +8,8 @@ namespace RaftCluster.Tests.EndToEnd.Cluster;
 /// </summary>
 internal sealed class NodeClient : IDisposable
 {
-    /// <summary>Far above any wait a test asks for: who reaches it has hung.</summary>
-    public static readonly TimeSpan Hang = TimeSpan.FromMinutes(3);
+    /// <summary>Above the longest <c>--wait</c>, so only a node that hangs reaches it.</summary>
+    public static readonly TimeSpan Hang = TimeSpan.FromMinutes(11);
 
     private readonly HttpClient _http;
 

@@ -26,7 +26,12 @@ internal sealed record NodeSettings(
     /// for a while, and an election that nobody expects breaks a test. One that is killed is replaced at once all the
     /// same. Requests too wait for longer.
     /// </summary>
-    private static readonly (string Name, string Value)[] _patient = [("--election-timeout", "3s"), ("--wait", "30s")];
+    private static readonly (string Name, string Value)[] _patient =
+    [
+        ("--election-timeout", "3s"),
+        ("--wait", "30s"),
+        ("--etcd-wait", "1m"),
+    ];
 
     /// <summary>The command line.</summary>
     public IEnumerable<string> Arguments =>

@@ -354,7 +354,13 @@ internal sealed class TestNode : IAsyncDisposable
     public Task StopGentlyAsync(CancellationToken cancellation) => _server.StopAsync(cancellation);
 
     /// <summary>Stops to listen, as a node that dies does.</summary>
-    public Task StopAsync() => _server.StopAsync(new CancellationToken(canceled: true));
+    public async Task StopAsync()
+    {
+        await _server.StopAsync(new CancellationToken(canceled: true));
+
+        // A process that another test is starting briefly inherits the listener, which then still takes connections.
+        await Eventually.HoldsAsync("the port is closed", () => FreePorts.IsFree(Self.Url.Port));
+    }
 
     public async ValueTask DisposeAsync()
     {
