@@ -33,6 +33,8 @@ EXPOSE 8001 7001
 # Containers of earlier releases rely on RAFT_INSECURE=true. Production sets it to false, so that a node without
 # certificates and tokens refuses to start.
 ENV RAFT_DATA=/data RAFT_LISTEN=0.0.0.0 RAFT_INSECURE=true
+# A damaged node heals also in a container without a restart policy.
+ENV RAFT_RESTART_AFTER_DAMAGE=true
 # Checks whether the process works, not whether it can serve: a restart does not bring missing nodes back.
 HEALTHCHECK --interval=10s --timeout=6s --start-period=5m CMD ["raftcluster-node", "health"]
 ENTRYPOINT ["raftcluster-node"]

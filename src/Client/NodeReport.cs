@@ -56,6 +56,9 @@ public sealed record NodeReport
     /// </summary>
     public DateTimeOffset? LostPositionAt { get; init; }
 
+    /// <summary>The damage that the last check of its files found; null for none.</summary>
+    public string? Damage { get; init; }
+
     /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 

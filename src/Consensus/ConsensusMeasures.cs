@@ -23,6 +23,12 @@ public sealed class ConsensusMeasures
     /// <summary>Proposals by how they ended, in the order of <see cref="ProposalEnd"/>.</summary>
     public IReadOnlyList<Tally> Proposals { get; } = [.. Enum.GetValues<ProposalEnd>().Select(_ => new Tally())];
 
+    /// <summary>When scrubbing last found all files sound, in milliseconds since 1970; 0 if it has not yet.</summary>
+    public long ScrubbedAt { get; internal set; }
+
+    /// <summary>The damage that the last pass of scrubbing found; null for none.</summary>
+    public string? Damage { get; internal set; }
+
     /// <summary>How often the leader changed, as this node saw it.</summary>
     public Tally LeaderChanges { get; } = new();
 

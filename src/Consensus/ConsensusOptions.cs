@@ -124,6 +124,12 @@ public sealed record ConsensusOptions
     /// <summary>How long after a snapshot the next one is taken, when anything was applied since.</summary>
     public TimeSpan SnapshotInterval { get; init; } = TimeSpan.FromHours(1);
 
+    /// <summary>The longest pause between two passes that check all files; null for no passes.</summary>
+    public TimeSpan? ScrubInterval { get; init; }
+
+    /// <summary>The folders of the tables without a leader, which a pass checks too, once they exist.</summary>
+    public (string Log, string Rows)? LeaderlessFolders { get; init; }
+
     /// <summary>
     /// The bytes of log that are retained before a snapshot. A follower that lacks no more than that catches up from
     /// the log.

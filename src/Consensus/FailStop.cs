@@ -61,6 +61,10 @@ public static partial class FailStop
     private static readonly Lock _ending = new();
     private static IDisposable? _log;
 
+    /// <summary>The index of the log entry that this thread is applying; 0 for none.</summary>
+    [field: ThreadStatic]
+    internal static long ApplyingEntry { get; set; }
+
     /// <summary>
     /// Registers the log to flush before the process ends, because its last lines explain the failure.
     /// </summary>
@@ -77,7 +81,18 @@ public static partial class FailStop
         _ending.Enter();
         Interlocked.Exchange(ref _log, null)?.Dispose();
         Console.Error.WriteLine($"raftcluster-node: {message}");
+        if (code == ExitCode.Internal && ApplyingEntry is > 0 and var entry)
+        {
+            // A node never skips an entry by itself: the failure may be its own, and the replicas would then differ.
+            Console.Error.WriteLine(
+                $"raftcluster-node: entry {entry}, the entry after {entry - 1}, can't be applied. If every node ends "
+                    + $"there, stop them all, and run 'raftctl recover --skip-entry {entry} --data FOLDERS': "
+                    + "see docs/operate/damage.md"
+            );
+        }
+
         Console.Error.Flush();
+        SelfRestart.RunIfDue(code);
         if (!OperatingSystem.IsWindows())
         {
             // Environment.Exit would run the host's shutdown, which may wait on the very disk that failed.

@@ -95,6 +95,12 @@ public static class Mutant
     /// <summary>A change that only removes a version may count for this site.</summary>
     public const string NameOwnSiteForRemoval = "name-own-site-for-removal";
 
+    /// <summary>Applying an entry that contains this very name throws, after its transactions have run.</summary>
+    public const string ThrowWhileApplying = "throw-while-applying";
+
+    /// <summary>The same, by a broken invariant.</summary>
+    public const string AssertWhileApplying = "assert-while-applying";
+
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
@@ -124,6 +130,8 @@ public static class Mutant
         TruncateOnRepeat,
         ServeAfterDiskError,
         ApplyWithLocalClock,
+        ThrowWhileApplying,
+        AssertWhileApplying,
         StampWithoutAsking,
         ReadWithoutWriteBack,
         IncompleteCopyResponses,
@@ -152,5 +160,9 @@ public static class Mutant
 
     /// <summary>Whether the named mutant is enabled.</summary>
     public static bool Is(string name) => _active == name;
+
+    /// <summary>Whether the named mutant is enabled, and an entry contains its name.</summary>
+    public static bool IsIn(ReadOnlySpan<byte> entry, string name) =>
+        Is(name) && entry.IndexOf(System.Text.Encoding.UTF8.GetBytes(name)) >= 0;
 }
 #endif

@@ -130,6 +130,31 @@ public sealed class BackupTests : ClusterTests
         Assert.False(File.Exists(file));
         (await Raftctl("backup", "save", file, "--node", "n1", "--local")).Succeeds();
         (await Raftctl("backup", "verify", file)).Succeeds();
+
+        // After a crash, a write is only in the log until a leader confirms it.
+        Cluster.Nodes[1].Start();
+        var leader = await Cluster.LeaderAsync();
+        Assert.Equal(201, (await leader.Client.PutAsync("b", "2")).Status);
+        await TestCluster.KillAsync([Cluster.Nodes[0], Cluster.Nodes[1]]);
+        leader.Start();
+        await Eventually.HoldsAsync(
+            "a backup without that write is refused",
+            async () =>
+            {
+                var run = await Raftctl(
+                    "backup",
+                    "save",
+                    $"{file}2",
+                    "--node",
+                    leader.Id,
+                    "--local",
+                    "--timeout",
+                    "3s"
+                );
+                Assert.NotEqual(0, run.ExitCode);
+                return run.Error.Contains("raftctl recover", StringComparison.Ordinal);
+            }
+        );
     }
 
     private static async Task RefusesWhatIsOfTheOldHistoryAsync(NodeProcess node, string session)

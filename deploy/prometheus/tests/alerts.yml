@@ -503,6 +503,31 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterStoreStalled
         exp_alerts: []
+  - name: RaftClusterDamaged fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_scrub_damaged{job="raftcluster",instance="n1:8001"}'
+        values: '1x200'
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: RaftClusterDamaged
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'n1:8001 has a damaged file'
+              runbook: docs/runbooks/RaftClusterDamaged.md
+  - name: RaftClusterDamaged stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_scrub_damaged{job="raftcluster",instance="n1:8001"}'
+        values: '1x10 0x200'
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: RaftClusterDamaged
+        exp_alerts: []
   - name: RaftClusterRebuilding fires
     interval: 1m
     input_series:

@@ -114,6 +114,14 @@ internal static class ClusterChecks
         var spareVoters = up - quorum;
         yield return (spareVoters, voters.Count) switch
         {
+            (< 0, _) when nodes.Any(node => node.View.Status?.Rebuilding is not null) => new Finding(
+                Severity.Critical,
+                check,
+                Node: null,
+                $"{message}: some are being rebuilt",
+                "Start the nodes that are away, and remove no file. If all run and none leads, stop them, and run "
+                    + "'raftctl recover' on all their folders: it uses what they have set aside."
+            ),
             // Starting the missing nodes can't help: too few voters still have their data.
             (< 0, _) when voters.Count - empty < quorum => new Finding(
                 Severity.Critical,

@@ -38,6 +38,7 @@ internal static class NodeChecks
     internal static IEnumerable<Finding> Of(ExaminedNode node, long? lag) =>
         [
             .. Disk(node),
+            .. Damage(node),
             .. Sync(node),
             .. State(node, lag),
             .. Elections(node),
@@ -101,7 +102,9 @@ internal static class NodeChecks
                 check,
                 node.Name,
                 $"{Bytes.Format(disk.Aside)} are in damaged logs that were set aside",
-                $"Once you no longer need to inspect them, remove the folders damaged.N in {disk.Folder}."
+                node.View.Status?.Rebuilding is not null
+                    ? "Keep the folders damaged.N until the node is rebuilt: they may have the only copy of writes."
+                    : $"Once you no longer need to inspect them, remove the folders damaged.N in {disk.Folder}."
             );
         }
     }
@@ -123,6 +126,20 @@ internal static class NodeChecks
                 node.Name,
                 $"it can't catch up: its disk has no space for a snapshot of {Bytes.Format(snapshot.TotalBytes)}",
                 "Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder."
+            );
+        }
+    }
+
+    private static IEnumerable<Finding> Damage(ExaminedNode node)
+    {
+        if (node.Report?.Damage is { } damage)
+        {
+            yield return new Finding(
+                Severity.Critical,
+                "damage",
+                node.Name,
+                $"has a damaged file: {damage}",
+                "Start all other nodes, and keep your backups. See docs/runbooks/RaftClusterDamaged.md."
             );
         }
     }
@@ -186,7 +203,7 @@ internal static class NodeChecks
                 "rebuild",
                 node.Name,
                 $"is being rebuilt from the others: {lost}",
-                "Wait: it gives no vote until then. 'raftctl status' shows how far it is; "
+                "Wait: it can't lead until then. 'raftctl status' shows how far it is; "
                     + "see why its disk lost what it had."
             );
         }

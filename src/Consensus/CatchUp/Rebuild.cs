@@ -17,6 +17,8 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// 2. CatchingUp    It neither votes nor campaigns until it has applied all that the leader had at that moment.
 ///                  That includes every committed entry that it once acknowledged.
 /// </code>
+/// A node that knows where its lost log ended has forgotten no promise. It skips the first stage, and in the second it
+/// votes for candidates whose logs reach that far.
 /// A node whose folder was empty may be new, or may have lost its disk. It passes the same stages, with one exception:
 /// as long as no node that it hears from has entries, it helps to bootstrap a cluster, and counts from its first vote.
 /// </summary>
@@ -90,6 +92,11 @@ internal sealed partial class Rebuild(
         if (!_isComplete)
         {
             Log.Begun(logger, storage.RebuildReason!);
+            if (storage.LostLogEnd is not null)
+            {
+                _termKnown.TrySetResult();
+            }
+
             _running = BackgroundTasks.WatchAsync(
                 "rebuild",
                 OnFailure.EndNode,
@@ -239,7 +246,7 @@ internal sealed partial class Rebuild(
         [LoggerMessage(
             1241,
             LogLevel.Warning,
-            "is being rebuilt from the other nodes, and gives no vote and no read until then: {Reason}"
+            "is being rebuilt from the other nodes, and neither leads nor serves a read until then: {Reason}"
         )]
         public static partial void Begun(ILogger logger, string reason);
 

@@ -170,6 +170,15 @@ internal sealed class ConfigurationStore
         }
     }
 
+    /// <summary>Replaces a damaged file by the configurations in memory.</summary>
+    public void Rewrite()
+    {
+        lock (_gate)
+        {
+            Write(_known);
+        }
+    }
+
     private void Write(ConfigurationAt[] known)
     {
         try

@@ -71,6 +71,9 @@ internal sealed partial class Elector(
     /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
+    /// <inheritdoc cref="NodeView.LostLogEnd"/>
+    public LogMark? LostLogEnd { private get; init; }
+
     /// <summary>Returns a voter's priority; null if priorities do not apply.</summary>
     public Func<string, int>? PriorityOf { private get; init; }
 
@@ -97,6 +100,7 @@ internal sealed partial class Elector(
                 Leads = raft.IsLeading,
                 KnowsLeader = raft.Leader is not null,
                 Disk = disk(),
+                LostLogEnd = LostLogEnd,
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
                 PriorityOf = PriorityOf,

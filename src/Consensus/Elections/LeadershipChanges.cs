@@ -178,6 +178,13 @@ internal sealed partial class LeadershipChanges(
     /// </summary>
     public async Task FailAsync(StorageException failed, Action<int, string> stopOnStoreFailure)
     {
+        await ResignBeforeExitAsync();
+        stopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+    }
+
+    /// <summary>Hands over if this node leads, but waits only briefly for that.</summary>
+    public async Task ResignBeforeExitAsync()
+    {
         using var expiry = new CancellationTokenSource(options.ElectionTimeout * 2, time);
         try
         {
@@ -187,8 +194,6 @@ internal sealed partial class LeadershipChanges(
         {
             // No node took over in time. The process ends anyway.
         }
-
-        stopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
     }
 
     /// <summary>Called when this node was elected. If it is drained, it hands over as soon as it can.</summary>

@@ -32,7 +32,7 @@ internal sealed class VoterReach(PeerTable peers, Func<bool> wantsToLead, Consen
         }
     }
 
-    private static async Task<bool> RespondsAsync(IPeerLink link, CancellationToken token)
+    public static async Task<bool> RespondsAsync(IPeerLink link, CancellationToken token)
     {
         try
         {

@@ -20,6 +20,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     private readonly ApplyLoop _applying;
     private readonly SnapshotReceiver _receiver;
     private readonly LogCompactor _compactor;
+    private readonly Scrubber _scrubber;
     private readonly PeerService _service;
 
     public ConsensusParts(
@@ -114,6 +115,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             time,
             logger
         );
+        _scrubber = new Scrubber(storage, core, options, stop, machineTime, logger);
         core.SnapshotSenderFactory = (member, link) =>
             new SnapshotSender(
                 member,
@@ -192,6 +194,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         await Core.StartAsync(() => Server.Open(_service), token);
         Core.Reachability.Start();
         _compactor.Start();
+        _scrubber.Start();
     }
 
     /// <summary>Stops following and leading, and finishes applying what is committed.</summary>
@@ -203,6 +206,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        await _scrubber.DisposeAsync();
         await _compactor.DisposeAsync();
         await Core.DisposeAsync();
         await _applying.CloseAsync();

@@ -148,6 +148,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Elector = new Elector(rules, raft, log, peers, Contact, () => rebuild.Disk, options.Measures, time, logger)
         {
             PriorityOf = priorityOf,
+            LostLogEnd = storage.LostLogEnd,
         };
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(

@@ -28,16 +28,20 @@ internal sealed class CommitMarker(IDisk disk, string folder)
 
     /// <summary>The recorded index; 0 if the file is missing, torn or belongs to another log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public long Read(IRaftLog log)
+    public long Read(IRaftLog log) => Read() is var (index, term) && log.TermAt(index) == term ? index : 0;
+
+    /// <summary>The recorded entry, which the node has applied; null if the file is missing or torn.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public (long Index, long Term)? Read()
     {
         if (SmallFile.Read(disk, _path) is not { Length: Bytes } bytes || !SmallFile.HasValidChecksum(bytes))
         {
-            return 0;
+            return null;
         }
 
         var index = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         var term = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(sizeof(long)));
-        return log.TermAt(index) == term ? index : 0;
+        return (index, term);
     }
 
     /// <summary>Records a committed entry, unless it is the one that was recorded last.</summary>

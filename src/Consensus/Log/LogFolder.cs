@@ -35,13 +35,16 @@ internal static class LogFolder
     /// <summary>
     /// The salt of a segment, a random number that is mixed into its checksums; null when its header can't be read.
     /// </summary>
-    public static ulong? SaltOf(IDisk disk, string segment)
+    public static ulong? SaltOf(IDisk disk, string segment) => HeaderOf(disk, segment)?.Salt;
+
+    /// <summary>A segment's header; null when it can't be read.</summary>
+    public static SegmentHeader? HeaderOf(IDisk disk, string segment)
     {
         using var file = disk.Open(segment, DiskOpen.Read);
         Span<byte> bytes = stackalloc byte[SegmentHeader.Bytes];
         var read = file.Read(0, bytes);
         var error = SegmentHeader.TryRead(bytes[..read], out var header);
-        return error is null ? header.Salt : null;
+        return error is null ? header : null;
     }
 
     /// <summary>The sequence numbers of the segments in <paramref name="folder"/>, ascending.</summary>

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -13,13 +14,15 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// are set aside and the node is rebuilt from the others. A damaged vote ends the node, because no other node knows it.
 /// </summary>
 /// <remarks>
-/// A node that may have lost what it acknowledged gives no vote until it has caught up with the others. That state must
+/// A node that may have lost what it acknowledged must not vote by its new log until it has caught up. That state must
 /// survive a crash, so each <c>Begin</c> method of <see cref="StoreFolders"/> stores it as a phase in its pointer file.
 /// </remarks>
-public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
+public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
 {
     private readonly VoteStore _votes;
     private readonly SegmentedLog _log;
+    private readonly long _lastIndexAtStart;
+    private readonly LogMark? _lostLogEnd;
 
     private NodeStorage(
         StoreFolders folders,
@@ -34,6 +37,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         Rows = rows;
         _votes = votes;
         _log = log;
+        _lastIndexAtStart = log.LastIndex;
+        _lostLogEnd = folders.Pointer.HasAside ? folders.Aside.ReadEnd() : null;
     }
 
     public RowStore Rows { get; }
@@ -80,6 +85,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
     AppliedPosition ICoreStorage.Applied => Rows.Applied;
 
+    LogMark? ICoreStorage.LostLogEnd => _lostLogEnd;
+
     bool ICoreStorage.IsDrained
     {
         get => Folders.Drain.IsSet;
@@ -124,13 +131,25 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 Synced = synced,
                 // The sync marker is a file that records how far the log was synced, and so reveals a log that has lost
                 // its end. During a rebuild, a short log is expected.
-                SyncMarker = new SyncMarker(LocalDisk.Instance, data, applies: () => !folders.Pointer.IsRebuilding),
+                SyncMarker = new SyncMarker(LocalDisk.Instance, data, applies: () => folders.Pointer.UsesSyncMarker),
             };
             var configurations = ConfigurationStore.Open(LocalDisk.Instance, data, stop);
             // This has no effect if the folder has a configuration already.
             configurations.Initialize(ConfigurationAt.Initial(initial));
-            var hasOthers = configurations.Last!.Configuration.Members.Length > 1;
+            var hasOthers = HasOthers(configurations);
             RecordPossibleLoss(folders, data, isRebuildRequested: rebuild, hasOthers, warn);
+            LogMark? end = null;
+            if (folders.Pointer is { Phase: RebuildPhase.DamageRecorded, Reason: var reason })
+            {
+                if (await RowReplay.TryReplaceAsync(folders, data, options with { SyncMarker = null }))
+                {
+                    warn?.Invoke($"has rebuilt its rows from its log: {reason}");
+                }
+                else
+                {
+                    end = BeginRebuild(folders, reason, trustsLog: true);
+                }
+            }
 
             // At most two attempts: if the first finds damage, the second sets the data aside and opens empty stores.
             for (var mayRebuild = hasOthers; ; mayRebuild = false)
@@ -141,7 +160,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 if (folders.Pointer.Phase == RebuildPhase.Clearing)
                 {
                     LocalDisk.Instance.CreateFolder(logFolder);
-                    var aside = folders.SetAside(logFolder);
+                    var aside = folders.SetAside(logFolder, end);
                     warn?.Invoke(
                         $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; "
                             + $"what its log was is in {aside}"
@@ -155,7 +174,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 catch (DamageException damage)
                 {
                     // This switches to an empty folder for the rows, and starts the phase Clearing.
-                    folders.BeginRebuild(damage.Message);
+                    end = BeginRebuild(folders, damage.Message, damage.TrustsLog);
                 }
             }
         }
@@ -205,28 +224,30 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     }
 
     /// <summary>
-    /// Records that the rows are damaged, before the process ends. If there are other nodes, the next start rebuilds
-    /// this one from them.
+    /// Whether the log has writes from before this start that the rows lack. A crash loses the newest rows, and the
+    /// node applies their entries again only when a leader has confirmed them.
     /// </summary>
-    /// <param name="reason">What is damaged, and where.</param>
-    /// <returns>The message with which to exit.</returns>
-    public string RecordDamage(string reason)
+    public bool LacksEarlierWrites()
     {
-        // A single node can't be rebuilt, so there is nothing to record.
-        if (Configurations.Last!.Configuration.Members.Length == 1)
+        for (var index = Math.Min(_lastIndexAtStart, _log.LastIndex); index > Rows.Applied.Index; index--)
         {
-            return reason;
+            if (_log.Read(index, index, maximumBytes: 0) is [{ Kind: LogEntryKind.Command }])
+            {
+                return true;
+            }
         }
 
-        try
-        {
-            Folders.RecordDamage(reason);
-            return $"{reason}; the next start rebuilds this node from the others";
-        }
-        catch (DiskException failed)
-        {
-            return $"{reason}; and that could not be noted, so start it with --rebuild: {failed.Message}";
-        }
+        return false;
+    }
+
+    /// <summary>Starts a rebuild. Returns the last entry that the node can have acknowledged, if it knows.</summary>
+    private static LogMark? BeginRebuild(StoreFolders folders, string reason, bool trustsLog)
+    {
+        // The log is behind the rows if a crash has interrupted the installation of a snapshot.
+        var installed = new LogMark(folders.Pointer.Term, folders.Pointer.Index);
+        var end = trustsLog && folders.Pointer.HasOwnLog ? folders.Aside.FindEnd()?.Join(installed) : null;
+        folders.BeginRebuild(reason);
+        return end;
     }
 
     /// <summary>
@@ -259,6 +280,10 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
             folders.BeginWithoutLog(LogGoneException.Describe(data));
         }
+        else if (folders.Pointer.HasAside && !folders.Aside.HasLogAndVote)
+        {
+            folders.Aside.ForgetEnd();
+        }
         else if (folders.HasLogAgain())
         {
             // The original log is back, as when its disk was not mounted at the last start.
@@ -289,7 +314,14 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             var opening = Task.Run(() => OpenRows(folders.Current, mayRebuild));
             try
             {
-                log = OpenLog(logFolder, options, stop, mayRebuild, mayBeGone: folders.Pointer.IsRebuilding);
+                log = OpenLog(
+                    logFolder,
+                    options,
+                    configurations,
+                    stop,
+                    mayRebuild,
+                    mayBeGone: folders.Pointer.IsRebuilding
+                );
             }
             finally
             {
@@ -347,6 +379,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     private static SegmentedLog OpenLog(
         string folder,
         SegmentedLogOptions options,
+        ConfigurationStore configurations,
         Action<int, string> stop,
         bool mayRebuild,
         bool mayBeGone
@@ -370,7 +403,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                     }
                     else
                     {
-                        stop(code, message);
+                        var heals = Volatile.Read(ref opened) && code == ExitCode.Corrupt && HasOthers(configurations);
+                        stop(code, heals ? Healed(message) : message);
                     }
                 },
                 mayBeGone
@@ -415,7 +449,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         var error = $"{folders.Current}: {mismatch}";
         if (mayRebuild)
         {
-            throw new DamageException(error);
+            throw new DamageException(error) { TrustsLog = false };
         }
 
         stop(ExitCode.Corrupt, error);
@@ -446,5 +480,9 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     }
 
     /// <summary>The local data is damaged, and can be rebuilt from the other nodes.</summary>
-    private sealed class DamageException(string message) : Exception(message);
+    private sealed class DamageException(string message) : Exception(message)
+    {
+        /// <summary>False if the log may be an old copy, or another node's.</summary>
+        public bool TrustsLog { get; init; } = true;
+    }
 }

@@ -5,6 +5,7 @@ using System.IO.Hashing;
 using System.Text;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
@@ -22,10 +23,11 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// log             the Raft log and the vote     damaged.1           a damaged log that was set aside
 /// </code>
 /// A rebuild refills a node that has lost data from the others. In any phase but None the node "does not count": it may
-/// have lost what it acknowledged, so it does not vote, except to bootstrap a new cluster. Who sets which phase:
+/// have lost what it acknowledged, so it votes only to bootstrap a new cluster, or by the end of its old log
+/// (<see cref="AsideLogs"/>). These methods set the phases:
 /// <code>
 /// damage        RecordDamage (if found while running) → DamageRecorded; BeginRebuild → Clearing;
-///               SetAside → CatchingUp; EndRebuild → None
+///               SetAside → CatchingUp; EndRebuild → None. Or DamageRecorded; SwitchToReplayed → None
 /// missing log   BeginWithoutLog → WithoutLog; EndWithoutLog (the log is back) or EndRebuild → None
 /// empty folder  BeginNew → New; EndRebuild (it has helped to bootstrap, or has caught up) → None
 /// </code>
@@ -68,6 +70,11 @@ internal sealed class StoreFolders
     /// <summary>The folder that holds the rows, as a full path.</summary>
     public string Current => Path.Combine(_data, Pointer.Folder);
 
+    /// <summary>The data folder.</summary>
+    public string Data => _data;
+
+    public AsideLogs Aside => new(_disk, _data);
+
     /// <summary>The file that records whether the node is drained.</summary>
     public DrainMark Drain => new(_disk, _data);
 
@@ -97,12 +104,6 @@ internal sealed class StoreFolders
             disk.Delete(Path.Combine(data, IncomingName));
         }
 
-        // The previous run found damaged rows and stopped, so the rebuild starts now.
-        if (folders.Pointer.Phase == RebuildPhase.DamageRecorded)
-        {
-            folders.BeginRebuild(folders.Pointer.Reason);
-        }
-
         folders.CleanRows();
         foreach (var copy in folders.FoldersStartingWith(CopyPrefix))
         {
@@ -115,6 +116,19 @@ internal sealed class StoreFolders
 
     /// <summary>A folder for a copy to send, which does not exist yet.</summary>
     public string NextCopy() => Path.Combine(_data, NextFreeName(CopyPrefix));
+
+    /// <summary>A folder for new rows, which does not exist yet.</summary>
+    public string NextRows() => Path.Combine(_data, NextRowsName(_disk, _data, Pointer));
+
+    /// <summary>A free name for rows. A log that is set aside for them gets the same number.</summary>
+    public static string NextRowsName(IDisk disk, string data, StorePointer pointer)
+    {
+        string[] taken = [pointer.Folder, .. disk.ListFolders(data)];
+        return Enumerable
+            .Range(1, taken.Length + 1)
+            .Select(number => StorePrefix + number.ToString(CultureInfo.InvariantCulture))
+            .First(name => !taken.Contains(name) && !taken.Contains(AsideNameFor(name)));
+    }
 
     /// <summary>Removes a folder and all that is in it.</summary>
     public void Remove(string folder)
@@ -180,71 +194,51 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// Records that the rows in use are damaged, before the process ends. The next start then rebuilds the node from
-    /// the others, even if the rows open without an error.
+    /// Records that the rows in use are damaged, before the process ends. The next start then replaces them, even if
+    /// they open without an error. It may rely on the log only if the node had lost nothing before.
     /// </summary>
-    public void RecordDamage(string reason)
+    public void RecordDamage(string reason) =>
+        UpdatePointer(pointer =>
+            pointer.HasOwnLog
+                ? pointer with
+                {
+                    Phase = RebuildPhase.DamageRecorded,
+                    Reason = reason,
+                }
+                : Cleared(pointer, reason)
+        );
+
+    /// <summary>Switches from damaged rows to those that were made from the node's own log.</summary>
+    public void SwitchToReplayed(string folder)
     {
-        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.DamageRecorded, Reason = reason });
+        _disk.SyncFolder(_data);
+        UpdatePointer(_ => StorePointer.First with { Folder = Path.GetFileName(folder) });
+        CleanRows();
     }
+
+    /// <summary>Replaces a damaged file by the pointer in memory.</summary>
+    public void RewritePointer() => UpdatePointer(pointer => pointer);
 
     /// <summary>
     /// Starts a rebuild after damage was found. The node counts as empty until it has caught up. Logs that were set
-    /// aside earlier are removed.
+    /// aside are removed only if their rebuild has ended.
     /// </summary>
     public void BeginRebuild(string reason)
     {
         DiscardIncoming();
-
-        // Remove the logs of earlier rebuilds. In the phase Clearing, a crash has interrupted this very rebuild, so the
-        // log that is set aside is its own, and stays.
-        if (Pointer.Phase != RebuildPhase.Clearing)
-        {
-            foreach (var earlier in FoldersStartingWith(AsidePrefix))
-            {
-                _disk.DeleteFolder(Path.Combine(_data, earlier));
-            }
-
-            _disk.SyncFolder(_data);
-        }
-
-        // Switch to a new, empty folder, which begins with no snapshot.
-        UpdatePointer(_ => new StorePointer(
-            NextFreeName(StorePrefix),
-            Index: 0,
-            Term: 0,
-            RebuildPhase.Clearing,
-            reason
-        ));
+        Aside.Remove(onlyEmpty: Pointer.HasAside);
+        UpdatePointer(pointer => Cleared(pointer, reason));
     }
 
-    /// <summary>
-    /// Moves the log's files aside, where an operator can inspect them, or resumes that after a crash.
-    /// </summary>
+    /// <summary>Moves the log's files aside, or resumes that after a crash.</summary>
     /// <param name="log">The log's folder.</param>
+    /// <param name="end">The last entry that the node can have acknowledged; null if that is unknown.</param>
     /// <returns>Where they are now.</returns>
-    public string SetAside(string log)
+    public string SetAside(string log, LogMark? end = null)
     {
         Invariant.Holds(Pointer.Phase == RebuildPhase.Clearing, "a log is set aside only when it is damaged");
-
-        // BeginRebuild has removed older folders, so one that exists is from an interrupted run of this method.
-        var existing = FoldersStartingWith(AsidePrefix).FirstOrDefault();
-        var folder = Path.Combine(_data, existing ?? NextFreeName(AsidePrefix));
-        var names = LogFolder.Segments(_disk, log);
-        if (existing is not null || names.Count > 0)
-        {
-            _disk.CreateFolder(folder);
-
-            // Move the newest first, so that a crash leaves a log without its end, never one with a gap.
-            foreach (var name in names.AsEnumerable().Reverse().Select(LogFolder.SegmentName))
-            {
-                _disk.Rename(Path.Combine(log, name), Path.Combine(folder, name));
-            }
-
-            _disk.SyncFolder(folder);
-            _disk.SyncFolder(log);
-        }
-
+        var folder = Path.Combine(_data, AsideNameFor(Pointer.Folder));
+        Aside.Add(log, folder, end);
         UpdatePointer(pointer => pointer with { Phase = RebuildPhase.CatchingUp });
         return folder;
     }
@@ -291,7 +285,10 @@ internal sealed class StoreFolders
             SyncMarker.Remove(_disk, _data); // It describes the log that was lost.
         }
 
-        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
+        // Another thread may just have recorded new damage, and be about to end the process.
+        UpdatePointer(pointer =>
+            pointer.Phase == RebuildPhase.Clearing ? pointer : pointer with { Phase = RebuildPhase.None, Reason = "" }
+        );
         CleanRows();
     }
 
@@ -358,6 +355,14 @@ internal sealed class StoreFolders
             Pointer = to;
         }
     }
+
+    // A rebuild switches to a new, empty folder, which begins with no snapshot.
+    private StorePointer Cleared(StorePointer pointer, string reason) =>
+        pointer.Phase == RebuildPhase.Clearing
+            ? pointer
+            : new StorePointer(NextRowsName(_disk, _data, pointer), Index: 0, Term: 0, RebuildPhase.Clearing, reason);
+
+    private static string AsideNameFor(string rows) => AsidePrefix + Path.GetExtension(rows).TrimStart('.');
 
     private List<string> FoldersStartingWith(string prefix) =>
         [.. _disk.ListFolders(_data).Where(name => name.StartsWith(prefix, StringComparison.Ordinal))];

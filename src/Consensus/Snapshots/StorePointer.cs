@@ -64,6 +64,15 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     /// <summary>Whether the node's data was damaged or lost, and is not replaced yet.</summary>
     public bool IsRebuilding => Phase is not (RebuildPhase.None or RebuildPhase.New);
 
+    /// <summary>Whether the log in use is the one in which the node has stored all that it acknowledged.</summary>
+    public bool HasOwnLog => Phase is RebuildPhase.None or RebuildPhase.DamageRecorded;
+
+    /// <summary>Whether the <see cref="SyncMarker"/> describes the log in use, and not one that was lost.</summary>
+    public bool UsesSyncMarker => HasOwnLog || Phase == RebuildPhase.New;
+
+    /// <summary>Whether the node has set its rows and log aside, and no other node has replaced them yet.</summary>
+    public bool HasAside => Phase is RebuildPhase.Clearing or RebuildPhase.CatchingUp;
+
     /// <summary>The pointer of a new node, whose rows did not begin with a snapshot.</summary>
     public static StorePointer First { get; } = new("store", Index: 0, Term: 0, RebuildPhase.None, Reason: "");
 

@@ -15,11 +15,13 @@ internal sealed partial class ElectionRules
     /// </summary>
     public VoteVerdict Respond(string candidate, in VoteRequest request, in NodeView view, TimeSpan now)
     {
-        // A node that is being rebuilt has lost what it acknowledged, and never votes. One that started with an empty
-        // folder (New) may have lost it, so it votes only to bootstrap a cluster.
+        // A node that is being rebuilt has lost what it acknowledged, and votes only as its old log would have. One
+        // that started with an empty folder (New) may have lost it, so it votes only to bootstrap a cluster.
         _hasSeenCandidateWithEntries |= request.LastIndex > 0;
+        var coversLoss = view.LostLogEnd is { } end && !new LogMark(request.LastTerm, request.LastIndex).IsBefore(end);
         var mayHaveLostEntries =
-            view.Disk == DiskState.Rebuilding || (view.Disk == DiskState.New && KnowsClusterExists(view));
+            (view.Disk == DiskState.Rebuilding && !coversLoss)
+            || (view.Disk == DiskState.New && KnowsClusterExists(view));
         if (mayHaveLostEntries)
         {
             return VoteVerdict.Refuse;

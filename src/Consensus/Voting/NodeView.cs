@@ -58,6 +58,9 @@ internal readonly record struct NodeView
     /// <summary>Whether it has all that it ever acknowledged.</summary>
     public DiskState Disk { get; init; }
 
+    /// <summary>For a node that is being rebuilt: the last entry of its old log; null if that is unknown.</summary>
+    public LogMark? LostLogEnd { get; init; }
+
     /// <summary>The minimum for its vote, from other nodes' reports; null for none.</summary>
     public VoteFloor? Floor { get; init; }
 

@@ -241,12 +241,14 @@ internal sealed class ApplyLoop(
         var started = time.GetTimestamp();
         // The applied time is that of the last write, so it is 0 before the first.
         var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
+        FailStop.ApplyingEntry = entry.Kind == LogEntryKind.Command ? entry.Index : 0;
         // Other entries (a leader's empty one, a configuration) change no rows, and only move the position.
         var outcomes = machine.Apply(
             entry.Index,
             entry.Term,
             entry.Kind == LogEntryKind.Command ? entry.Payload : default
         );
+        FailStop.ApplyingEntry = 0;
         measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
         if (isFirstWrite)
         {

@@ -121,12 +121,14 @@ internal sealed partial class NodeHost(
                     DiskSpace = () => space.Current,
                     DiskSpaceNow = space.PollNow,
                     Measures = diagnosis.Metrics.Consensus,
+                    ScrubInterval = options.ScrubInterval,
+                    LeaderlessFolders = ReplicaFiles.FoldersIn(Path.Combine(folder.Path, LocalReplica.FolderName)),
                 },
                 storage,
                 logging,
                 time
             );
-            return await ServeAsync(storage.Rows, space, consensus, audit);
+            return await ServeAsync(storage, space, consensus, audit);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
         {
@@ -136,8 +138,14 @@ internal sealed partial class NodeHost(
     }
 
     /// <summary>Opens the ports, starts the background work, and serves until the node is stopped or removed.</summary>
-    private async Task<StartFault?> ServeAsync(RowStore store, NodeSpace space, ConsensusNode consensus, AuditLog audit)
+    private async Task<StartFault?> ServeAsync(
+        NodeStorage storage,
+        NodeSpace space,
+        ConsensusNode consensus,
+        AuditLog audit
+    )
     {
+        var store = storage.Rows;
         try
         {
             await using var leases = new LeaseService(consensus, store, time);
@@ -166,6 +174,7 @@ internal sealed partial class NodeHost(
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
             {
                 GatherLeaderlessRows = leaderless.StartBackupAsync,
+                LacksEarlierWrites = storage.LacksEarlierWrites,
             };
             await using var api = await StartApiAsync(
                 options,

@@ -24,7 +24,19 @@ internal static partial class NodeProcess
             ParentWatch.Start(stop);
         }
 
-        return await RunAsync(options, stop, log => new TaskFailures(log, FailStop.Now, time).UseForProcess(), time);
+        if (options.RestartAfterDamage)
+        {
+            SelfRestart.Enable(time, stop.Token);
+        }
+
+        var code = await RunAsync(
+            options,
+            stop,
+            log => new TaskFailures(log, FailStop.Now, time).UseForProcess(),
+            time
+        );
+        SelfRestart.RunIfDue(code);
+        return code;
     }
 
     /// <summary>Runs a node in a process that may host other nodes too.</summary>

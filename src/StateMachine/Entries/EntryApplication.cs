@@ -101,6 +101,14 @@ internal sealed partial class EntryApplication
             ClearAbandonedEntries(ref position);
         }
 
+#if CHAOS
+        Invariant.Holds(!Mutant.IsIn(entry.Span, Mutant.AssertWhileApplying), "no mutant is in the entry");
+        if (Mutant.IsIn(entry.Span, Mutant.ThrowWhileApplying))
+        {
+            throw new OverflowException("a mutant is in the entry");
+        }
+
+#endif
         // Record which revisions this term's leader has made (its timeline), under a random id from its first entry.
         // Positions that clients remember include that id, which reveals a cluster that has gone back in time.
         if (reader.Header.Format >= EntryFormats.OfTimelines && position.Revision > before.Revision)

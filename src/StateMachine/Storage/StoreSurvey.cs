@@ -17,9 +17,6 @@ public sealed record StoreSurvey(
     long Versions
 )
 {
-    /// <summary>Whether etcd's clients have used the cluster.</summary>
-    public bool HasEtcdClients { get; init; }
-
     /// <summary>Reads every record of a store that no process has open for use; its folder is only read.</summary>
     /// <param name="stop">Cancelled to end early.</param>
     /// <exception cref="StorageException">
@@ -54,16 +51,12 @@ public sealed record StoreSurvey(
                 Scan(database, family, static (_, _) => { }, stop);
             }
 
-            using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.EtcdClients]);
             return new StoreSurvey(
                 StoreFormat.ReadPosition(database),
                 StoreFormat.ReadFloor(database),
                 [.. sizes],
                 versions
-            )
-            {
-                HasEtcdClients = note.Found,
-            };
+            );
         }
         catch (InvariantException damage)
         {

@@ -43,6 +43,7 @@ public sealed partial class ServiceTests
         var unit = Environment().Matches(Unit).Select(match => match.Groups[1].Value);
         var plain = Read([.. unit, .. Settings.Where(line => line[0] != '#')]);
         Assert.Equal("/var/lib/raftcluster/node", plain.Data);
+        Assert.True(plain.RestartAfterDamage);
         Assert.Equal("n1", Assert.Single(plain.Members).Id);
 
         var all = Settings

@@ -20,6 +20,12 @@ internal static class RecoverCommand
         {
             Description = "Recovers the cluster. Without it, raftctl shows what each folder holds and changes nothing.",
         };
+        var skip = new Option<string[]>("--skip-entry")
+        {
+            Description =
+                "Leaves out a log entry that no node can apply, and keeps all others. Commas separate several.",
+            HelpName = "index",
+        };
         var raise = new RevisionOptions();
         var replaces = BackupCommand.ReplaceSiteOption();
         var command = new Command(
@@ -30,12 +36,14 @@ internal static class RecoverCommand
                 + "It starts a new epoch of the history:\n"
                 + "session tokens and feed cursors of the old one are rejected. "
                 + "As long as the lost nodes can come back, start them instead.\n\n"
+                + "It also gets past an entry that ends every node, and damage on all of them: name all folders.\n\n"
                 + "Additional exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, "
                 + "5 the disk fails, 6 it is full."
         )
         {
             data,
             accept,
+            skip,
             raise.Raise,
             raise.Keep,
             replaces,
@@ -52,6 +60,11 @@ internal static class RecoverCommand
                             "--data",
                             context.Parsed.GetRequiredValue(data),
                             .. (string[])(context.Parsed.GetValue(accept) ? ["--i-accept-data-loss"] : []),
+                            .. (string[])(
+                                context.Parsed.GetValue(skip) is [_, ..] entries
+                                    ? [skip.Name, string.Join(',', entries)]
+                                    : []
+                            ),
                             .. raise.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ]

@@ -11,6 +11,20 @@ internal static partial class LibC
     /// <summary>EOPNOTSUPP: the file system can't reserve space.</summary>
     public static int NotSupported => OperatingSystem.IsLinux() ? 95 : 102;
 
+    /// <summary>Has the next read of a file's synced pages come from the disk, on Linux.</summary>
+    public static void DropFromPageCache(string path)
+    {
+        const int dontNeed = 4;
+        if (OperatingSystem.IsLinux())
+        {
+            using var file = new SafeFileHandle(Open(path, flags: 0), ownsHandle: true);
+            _ = PosixFAdvise(file, offset: 0, length: 0, dontNeed);
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "posix_fadvise")]
+    private static partial int PosixFAdvise(SafeFileHandle file, long offset, long length, int advice);
+
     [LibraryImport("libc", EntryPoint = "posix_fallocate")]
     public static partial int PosixFAllocate(SafeFileHandle file, long offset, long length);
 

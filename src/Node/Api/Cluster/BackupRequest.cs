@@ -155,6 +155,16 @@ internal static class BackupRequest
         using var deadline = Deadline.Start(options.Wait, node.Time);
         return await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token) switch
         {
+            ReadGateResult.Open
+                when options.Consistency == ReadConsistency.Local && node.Backups.LacksEarlierWrites() => new Problem(
+                ProblemCode.NotCaughtUp,
+                "this node's log has writes from before its start, which it applies only under a leader, so a backup "
+                    + "would lack them: start a majority, or stop the node and run 'raftctl recover' on a copy of its "
+                    + "folder"
+            )
+            {
+                Retryable = true,
+            },
             ReadGateResult.Open => null,
             ReadGateResult.NoLeader => new Problem(
                 ProblemCode.NoLeader,

@@ -70,6 +70,9 @@ public sealed class BackupSource(
     /// </summary>
     internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherLeaderlessRows { get; set; }
 
+    /// <summary>Whether the log has writes from before the node's start that the rows still lack.</summary>
+    internal Func<bool> LacksEarlierWrites { get; init; } = static () => false;
+
     /// <summary>The node and history that these backups belong to.</summary>
     internal BackupOwner Owner =>
         new(

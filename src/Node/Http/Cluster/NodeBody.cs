@@ -30,6 +30,9 @@ internal sealed record NodeBody(
     [Described("When a client last showed it a revision that the cluster has lost; null if none has since its start.")]
     [property: JsonIgnore(Condition = Never)]
         DateTimeOffset? LostPositionAt,
+    [Described("The damage that the last check of its files found; null for none.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Damage,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]

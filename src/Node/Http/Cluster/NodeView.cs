@@ -78,6 +78,7 @@ internal static class NodeView
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             LostPositionAt: TimeOf(api.SessionHistory.LostPositionAt),
+            Damage: api.Diagnosis.Metrics.Consensus.Damage,
             Copies: ReadReplica(api),
             Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(

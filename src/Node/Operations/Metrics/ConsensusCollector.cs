@@ -111,6 +111,8 @@ internal sealed class ConsensusCollector(
             writer.Count(Series.Proposals, measures.Proposals[outcome].Count, _outcomes[outcome]);
         }
 
+        writer.Set(StorageSeries.ScrubTime, measures.ScrubbedAt / 1e3);
+        writer.Set(StorageSeries.ScrubDamage, measures.Damage is not null);
         writer.Count(Series.SnapshotsTaken, measures.SnapshotsTaken.Count);
         writer.Count(Series.SnapshotsSent, measures.SnapshotsSent.Count, "installed");
         writer.Count(Series.SnapshotsSent, measures.SnapshotsInterrupted.Count, "broken");

@@ -131,6 +131,16 @@ internal static class StorageSeries
         "kind"
     );
 
+    // Scrubbing.
+    public static readonly SeriesDefinition ScrubTime = _all.Gauge(
+        "raftcluster_scrub_last_success_timestamp_seconds",
+        "Time when scrubbing last found all files sound, in seconds since the Unix epoch; 0 before the first pass."
+    );
+    public static readonly SeriesDefinition ScrubDamage = _all.Gauge(
+        "raftcluster_scrub_damaged",
+        "Whether the last pass of scrubbing found a damaged or unreadable file."
+    );
+
     // Scheduled backups.
     public static readonly SeriesDefinition BackupInterval = _all.Gauge(
         "raftcluster_backup_interval_seconds",

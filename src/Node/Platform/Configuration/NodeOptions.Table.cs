@@ -244,12 +244,7 @@ public sealed partial record NodeOptions
     [SizeOption("snapshot-log", "1MiB", "1TiB", "take a snapshot and truncate the log when it has grown by this much")]
     public long SnapshotLog { get; init; } = 128 << 20;
 
-    [TimeOption(
-        "snapshot-interval",
-        "1s",
-        MaxInt32Milliseconds,
-        "also take a snapshot after this time, if anything was written"
-    )]
+    [TimeOption("snapshot-interval", "1s", MaxInt32Milliseconds, "also take one after this time, if there were writes")]
     public TimeSpan SnapshotInterval { get; init; } = TimeSpan.FromHours(1);
 
     [SizeOption("keep-log", "0", "1TiB", "how much log is retained after a snapshot, for followers that lag a little")]
@@ -274,6 +269,12 @@ public sealed partial record NodeOptions
 
     [SwitchOption("rebuild", "set this node's rows and log aside, and rebuild them from the other nodes")]
     public bool Rebuild { get; init; }
+
+    [TimeOption("scrub-interval", "1s", "30d", "the longest pause between checks of all files", Unlimited = "off")]
+    public TimeSpan? ScrubInterval { get; init; } = TimeSpan.FromHours(6);
+
+    [SwitchOption("restart-after-damage", "start again instead of exiting, after damage that the next start heals")]
+    public bool RestartAfterDamage { get; init; }
 
     [TimeOption(
         "keep-history",

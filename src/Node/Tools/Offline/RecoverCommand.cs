@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.Node.Replication.Sites;
@@ -10,6 +11,8 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal static class RecoverCommand
 {
+    public const string Skip = "--skip-entry";
+
     private const string Accept = "--i-accept-data-loss";
 
     /// <summary>What <c>--help</c> prints.</summary>
@@ -17,11 +20,13 @@ internal static class RecoverCommand
         raftcluster-node recover: turns a surviving data folder into a one-member cluster, when a majority is lost for good
 
         Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
-                   [--raise-revision | --keep-revision] [--replace-site] [--json]
+                   [--skip-entry N[,N …]] [--raise-revision | --keep-revision] [--replace-site] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data folder holds, and changes nothing.
         With it, the folder with the newest log becomes the only member of a new cluster, in the next epoch of the history.
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
+        Where that folder is damaged, entries and rows come from the others, and from what a rebuild has set aside.
+        --skip-entry leaves out a log entry that no node can apply, and keeps all others. The nodes' last line names it.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
@@ -35,7 +40,7 @@ internal static class RecoverCommand
     {
         var arguments = OfflineArguments.Read(
             words,
-            options: ["--data"],
+            options: ["--data", Skip],
             switches: [Accept, "--json", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep],
             out var problem
         );
@@ -63,7 +68,8 @@ internal static class RecoverCommand
 
         // Whether to raise the revision is null without either switch. Giving both is the error.
         var conflict = RevisionRaise.Read(arguments, out var raises);
-        problem ??= conflict;
+        var wrongIndex = ReadSkips(arguments, out var skips);
+        problem ??= conflict ?? wrongIndex;
         if (problem is not null)
         {
             error.WriteLine($"raftcluster-node: {problem}; see 'raftcluster-node recover --help'");
@@ -72,31 +78,59 @@ internal static class RecoverCommand
 
         return BackupCommand.ReportErrorsAsync(
             error,
-            () => Task.FromResult(Run(folders, raises, arguments, output, error))
+            () => Task.FromResult(Run(folders, raises, skips, arguments, output, error))
         );
+    }
+
+    /// <returns>A usage error, or null.</returns>
+    private static string? ReadSkips(OfflineArguments arguments, out HashSet<long> skips)
+    {
+        skips = [];
+        foreach (var word in arguments[Skip]?.Split(',', StringSplitOptions.TrimEntries) ?? [])
+        {
+            if (!long.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out var index) || index == 0)
+            {
+                return $"{Skip}: '{word}' is not the index of a log entry";
+            }
+
+            skips.Add(index);
+        }
+
+        return null;
     }
 
     private static int Run(
         string[] folders,
         bool? raises,
+        HashSet<long> skips,
         OfflineArguments arguments,
         TextWriter output,
         TextWriter error
     )
     {
-        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)])
+        using var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)])
         {
             RaisesRevision = raises,
+            Skips = skips,
             ReplacesSite = arguments.Has(SiteReplacement.Option),
         };
         var acceptsDataLoss = arguments.Has(Accept);
         var asJson = arguments.Has("--json");
-        if (!asJson)
+        string? rejection;
+        try
         {
-            RecoveryReport.Write(output, recovery);
+            rejection = recovery.Rehearse();
+        }
+        finally
+        {
+            // The operator needs the report also if the disk is too full for the rehearsal.
+            if (!asJson)
+            {
+                RecoveryReport.Write(output, recovery);
+            }
         }
 
-        if (recovery.FindRejection() is { } rejection)
+        if (rejection is not null)
         {
             WriteJsonIfRequested(output, asJson, recovery, done: false);
             error.WriteLine($"raftcluster-node: {rejection}; nothing was changed");
@@ -108,6 +142,14 @@ internal static class RecoverCommand
             error.WriteLine(
                 $"raftcluster-node: WARNING: {lost.Path} may hold more, "
                     + $"up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used"
+            );
+        }
+
+        foreach (var entry in recovery.Trial!.Skipped.Where(entry => entry.WasApplied))
+        {
+            error.WriteLine(
+                $"raftcluster-node: WARNING: a node has applied entry {entry.Index}, so it may have been acknowledged. "
+                    + "Without it, later writes may get other revisions and outcomes"
             );
         }
 
@@ -199,7 +241,13 @@ internal static class RecoverCommand
     {
         if (asJson)
         {
-            var report = new RecoverOutput(done, recovery.RaisedTo, RecoveryReport.Describe(recovery), recovery.Site);
+            var report = new RecoverOutput(
+                done,
+                recovery.RaisedTo,
+                RecoveryReport.Describe(recovery),
+                recovery.Site,
+                recovery.Trial?.Skipped ?? []
+            );
             output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RecoverOutput));
         }
     }

@@ -19,8 +19,9 @@ namespace RaftCluster.Node.Tools.Offline;
 /// are first saved in a subfolder.
 /// </summary>
 /// <remarks>
-/// It has two steps. <see cref="RewriteIdentity"/> makes the folder that of the new cluster. <see cref="ForkAsync"/>
-/// then records the fork: the last revision that the new cluster shares with the old one.
+/// <see cref="Rehearse"/> first builds the new rows beside the old ones, so nothing changes unless that works.
+/// <see cref="RewriteIdentity"/> makes the folder that of the new cluster. <see cref="ForkAsync"/> then records the
+/// fork: the last revision that the new cluster shares with the old one.
 /// <para>
 /// The fork matters for tables without a leader, whose replicas other nodes may bring into the new cluster. For
 /// example, the chosen log ends at revision 100, and another node has a replica of a table that was created at 105. The
@@ -28,7 +29,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// cluster with its fork.
 /// </para>
 /// </remarks>
-internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
+internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDisposable
 {
     private static readonly string[] _changedFiles =
     [
@@ -37,6 +38,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         StorePointer.FileName,
         DrainMark.FileName,
     ];
+
+    private RecoveryTrial? _trial;
 
     /// <summary>
     /// Whether to raise the revision beyond all that the old cluster can have reached, so that etcd's clients, which
@@ -53,6 +56,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     /// <summary>That site; null before the recovery, and if the cluster had no links.</summary>
     public RestoredSite? Site { get; private set; }
 
+    /// <summary>The indexes of the entries to leave out.</summary>
+    public required IReadOnlySet<long> Skips { get; init; }
+
+    /// <summary>The result of <see cref="Rehearse"/>; null unless that has succeeded.</summary>
+    public RecoveryTrial? Trial { get; private set; }
+
     /// <summary>All folders that were named.</summary>
     public ImmutableArray<SurvivingFolder> Folders => folders;
 
@@ -68,12 +77,44 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     /// <summary>The folders whose history differs from that of <see cref="Newest"/>.</summary>
     /// <remarks>That happens if a majority restarted with empty folders, and made other writes.</remarks>
     public List<SurvivingFolder> Diverged =>
-        field ??= Newest is { } newest
+        Newest is { } newest
             ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.DivergesFrom(folder))]
             : [];
 
-    /// <summary>Why these folders can't be recovered; null if they can.</summary>
-    public string? FindRejection()
+    /// <summary>Tries the folders, newest first, until the log of one can be applied to its end.</summary>
+    /// <returns>Why these folders can't be recovered; null if they can.</returns>
+    public string? Rehearse()
+    {
+        string? rejection;
+        while ((rejection = FindRejection()) is null)
+        {
+            var chosen = Newest!;
+            var others = folders.Where(one => one != chosen && one.Identity is not null && !chosen.DivergesFrom(one));
+            _trial?.Dispose();
+            _trial = new RecoveryTrial([chosen, .. others], Skips);
+            if (_trial.Run() is { } lack)
+            {
+                folders = folders.Replace(chosen, chosen.WithProblem(lack));
+                continue;
+            }
+
+            rejection = _trial.Rejection;
+            if (_trial.Revision == 0 && NewerUnusable is { } fuller)
+            {
+                rejection ??=
+                    $"the new cluster would be empty, while {fuller.Path} holds more: restore a backup instead";
+            }
+
+            Trial = rejection is null ? _trial : null;
+            break;
+        }
+
+        return rejection;
+    }
+
+    public void Dispose() => _trial?.Dispose();
+
+    private string? FindRejection()
     {
         if (folders.FirstOrDefault(folder => folder.LockHolder is not null) is { } used)
         {
@@ -101,7 +142,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
-    /// <summary>Runs the recovery.</summary>
+    /// <summary>Runs the recovery, after <see cref="Rehearse"/> has succeeded.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="identity">The folder's new identity.</param>
     /// <returns>Why it failed; null on success.</returns>
@@ -124,12 +165,21 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 .AsTask()
                 .GetAwaiter()
                 .GetResult();
-            var raises = RaisesRevision ?? chosen.HasEtcdClients();
+            var trial = Trial!;
+            var raises = RaisesRevision ?? trial.HasEtcdClients;
+            var newRows = trial.ReplacesRows ? KeepRows(chosen, trial) : null;
             var newIdentity = RewriteIdentity(chosen, now);
+            if (newRows is not null)
+            {
+                SwitchToRowsAsync(chosen, newRows, newIdentity).GetAwaiter().GetResult();
+            }
+
+            EndRebuildAndDrain(chosen);
+
             // This must come last, because it may append an entry that the old cluster does not have. From then on, the
             // node must never contact that cluster again.
-            RaisedTo = ForkAsync(chosen, newIdentity, raises, now).GetAwaiter().GetResult();
-            var rowsFolder = (chosen.Pointer ?? StorePointer.First).Folder;
+            RaisedTo = ForkAsync(chosen, newIdentity, trial.Fork, raises, now).GetAwaiter().GetResult();
+            var rowsFolder = newRows ?? (chosen.Pointer ?? StorePointer.First).Folder;
             Site = RestoredSite.Finish(chosen.Path, rowsFolder, newIdentity, ReplacesSite);
             audit
                 .EndAsync(
@@ -150,9 +200,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     }
 
     // Raft's rule for comparing logs: the one with the newer last entry has every committed entry that any of the
-    // others has. Between equal logs, the folder whose rows have applied more wins.
-    private static (long, long, long) Rank(SurvivingFolder folder) =>
-        (folder.Last.Term, folder.Last.Index, folder.Rows?.Position.Index ?? 0);
+    // others has. Between equal logs, a sound folder wins, and then the one whose rows have applied more.
+    private static (long, long, bool, long) Rank(SurvivingFolder folder) =>
+        (folder.Last.Term, folder.Last.Index, folder.Damage.IsEmpty, folder.Rows?.Position.Index ?? 0);
 
     /// <summary>Gives the folder a new cluster id and epoch, and makes its node the only member.</summary>
     private NodeIdentity RewriteIdentity(SurvivingFolder chosen, DateTimeOffset now)
@@ -193,10 +243,37 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 ClusterConfiguration.Initial([self]).WithStateVersion(chosen.Members?.StateVersion ?? 0)
             )
         );
-
-        EndRebuildAndDrain(chosen);
         return identity;
     }
+
+    /// <summary>Moves the trial's rows to where a repeated recovery finds them, and returns their name.</summary>
+    private static string KeepRows(SurvivingFolder chosen, RecoveryTrial trial)
+    {
+        var name = StoreFolders.NextRowsName(LocalDisk.Instance, chosen.Path, chosen.Pointer!);
+        Directory.Move(trial.Rows, Path.Combine(chosen.Path, name));
+        LocalDisk.Instance.SyncFolder(chosen.Path);
+        return name;
+    }
+
+    /// <summary>
+    /// Installs rows as a rebuild installs a snapshot: opening sets the log aside, and starts a new one after them. So
+    /// no node that joins is ever sent a skipped entry.
+    /// </summary>
+    private static async Task SwitchToRowsAsync(SurvivingFolder chosen, string rows, NodeIdentity identity)
+    {
+        const string reason = "'raftctl recover' was interrupted: run it again";
+        var pointer = new StorePointer(rows, chosen.Last.Index, chosen.Last.Term, RebuildPhase.Clearing, reason);
+        pointer.Write(LocalDisk.Instance, chosen.Path);
+        await using var storage = await OpenAsync(chosen, identity);
+    }
+
+    // There is no node to stop here, so a failure is only thrown to the caller.
+    private static Task<NodeStorage> OpenAsync(SurvivingFolder chosen, NodeIdentity identity) =>
+        NodeStorage.OpenAsync(
+            chosen.Path,
+            [MemberAt(identity.Node, identity.Http, identity.Peer)],
+            stop: static (_, _) => { }
+        );
 
     /// <summary>
     /// Ends a rebuild and a drain, because no member is left to rebuild this node from, or to lead in its place.
@@ -204,7 +281,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     private static void EndRebuildAndDrain(SurvivingFolder chosen)
     {
         var disk = LocalDisk.Instance;
-        if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
+        if (StorePointer.Read(disk, chosen.Path) is { Phase: not RebuildPhase.None } pointer)
         {
             // The sync marker says how far the log was on disk. It may still be that of the log whose loss caused the
             // rebuild, and would then make this log look truncated.
@@ -231,6 +308,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen,
         NodeIdentity identity,
+        long fork,
         bool raises,
         DateTimeOffset now
     )
@@ -244,16 +322,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             return null;
         }
 
-        // There is no node to stop here, so a failure is only thrown to the caller.
-        await using var storage = await NodeStorage.OpenAsync(
-            chosen.Path,
-            [MemberAt(identity.Node, identity.Http, identity.Peer)],
-            stop: static (_, _) => { }
-        );
-
-        // Apply the rest of the log. The revision that this reaches is the fork.
-        RevisionRaise.ApplyRest(storage.Rows, storage.Log);
-        lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
+        lineage.ForkedAt(fork).Save(chosen.Path);
+        await using var storage = await OpenAsync(chosen, identity);
         var stateVersion = storage.Newest.Configuration.StateVersion;
         return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
     }
@@ -297,7 +367,15 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     private byte[] DescribeAsJson(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now)
     {
         var folders = RecoveryReport.Describe(this);
-        var note = new RecoveryNote(now, Product.Version, identity.ClusterId, identity.Epoch, chosen.Path, folders);
+        var note = new RecoveryNote(
+            now,
+            Product.Version,
+            identity.ClusterId,
+            identity.Epoch,
+            chosen.Path,
+            folders,
+            Trial!.Skipped
+        );
         return System.Text.Encoding.UTF8.GetBytes(OfflineJson.Format(note, OfflineJson.Default.RecoveryNote) + "\n");
     }
 

@@ -60,9 +60,26 @@ internal static class RecoveryReport
                 }
             }
 
+            foreach (var damage in folder.Damage)
+            {
+                output.WriteLine($"DAMAGED    {damage}");
+            }
+
             foreach (var problem in folder.Problems)
             {
                 output.WriteLine($"UNUSABLE   {problem}");
+            }
+
+            output.WriteLine();
+        }
+
+        if (recovery.Trial is { ReplacesRows: true } trial)
+        {
+            var sources = string.Join(", ", trial.BeganWith.Prepend("the logs"));
+            output.WriteLine($"new rows   up to revision {trial.Revision}, from {sources}");
+            foreach (var entry in trial.Skipped)
+            {
+                output.WriteLine($"LEFT OUT   entry {entry.Index} of term {entry.Term}: {entry.Content}");
             }
 
             output.WriteLine();
@@ -85,7 +102,7 @@ internal static class RecoveryReport
                 Rows: folder.Rows is { Position: var at }
                     ? new PositionOutput(at.Revision, at.Index, at.Term, at.StateHash.ToString())
                     : null,
-                Faults: [.. folder.Problems]
+                Faults: [.. folder.Damage, .. folder.Problems]
             )),
         ];
 
@@ -98,7 +115,13 @@ internal static class RecoveryReport
 }
 
 /// <summary>The output of <c>recover --json</c>.</summary>
-internal sealed record RecoverOutput(bool Done, long? RaisedTo, FolderOutput[] Folders, RestoredSite? Site);
+internal sealed record RecoverOutput(
+    bool Done,
+    long? RaisedTo,
+    FolderOutput[] Folders,
+    RestoredSite? Site,
+    List<SkippedEntry> Skipped
+);
 
 /// <summary>The file <c>recovery.json</c>, which tells operators later what a recovery found and chose.</summary>
 internal sealed record RecoveryNote(
@@ -107,7 +130,8 @@ internal sealed record RecoveryNote(
     string ClusterId,
     int Epoch,
     string Chosen,
-    FolderOutput[] Folders
+    FolderOutput[] Folders,
+    List<SkippedEntry> Skipped
 );
 
 internal sealed record FolderOutput(

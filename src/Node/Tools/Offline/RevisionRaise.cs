@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Operations.Retention;
@@ -58,9 +59,6 @@ internal static class RevisionRaise
     /// <summary>The revisions that are skipped when the clock can't bound those of the old cluster.</summary>
     private const long Margin = 1_000_000_000;
 
-    /// <summary>How much of the log is read at a time.</summary>
-    private const int ReadBytes = 4 << 20;
-
     /// <summary>Reads the switches, which exclude each other.</summary>
     /// <param name="raises">Whether to raise; null if neither switch is given.</param>
     /// <returns>A usage error, or null.</returns>
@@ -108,19 +106,6 @@ internal static class RevisionRaise
         return Math.Max(position.Revision, position.Time) + Margin + sinceLastEntry;
     }
 
-    /// <summary>Applies the rest of a log, treating all of it as committed.</summary>
-    public static void ApplyRest(RowStore rows, IRaftLog log)
-    {
-        while (rows.Applied.Index < log.LastIndex)
-        {
-            foreach (var entry in log.Read(rows.Applied.Index + 1, log.LastIndex, ReadBytes))
-            {
-                // Only commands change rows. Other entries are applied without a payload, to advance the position.
-                _ = rows.Apply(entry.Index, entry.Term, entry.Kind == LogEntryKind.Command ? entry.Payload : default);
-            }
-        }
-    }
-
     /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
     /// <param name="log">The node's log, all of which is treated as committed.</param>
     /// <param name="raises">Whether to raise.</param>
@@ -135,7 +120,7 @@ internal static class RevisionRaise
         DateTimeOffset now
     )
     {
-        ApplyRest(rows, log);
+        RowReplay.Apply(rows, log, log.LastIndex);
         if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
         {
             var entry = EntryOf(rows, changes);

@@ -13,6 +13,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
+/// <summary>A folder of rows whose position can be read.</summary>
+/// <param name="IsAside">Whether its node has stopped using it.</param>
+internal sealed record SurvivingStore(string Folder, AppliedPosition Position, bool IsSound, bool IsAside);
+
 /// <summary>
 /// The state of a data folder that survived a lost quorum, as found by reading all of it. <see cref="Recovery"/>
 /// compares these to choose the folder to continue from.
@@ -48,11 +52,27 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The newest members that it knows.</summary>
     public ClusterConfiguration? Members { get; init; }
 
+    /// <summary>The full path of the rows in use.</summary>
+    public string RowsFolder => System.IO.Path.Combine(Path, (Pointer ?? StorePointer.First).Folder);
+
+    /// <summary>The folders of its log, and of those that an unfinished rebuild has set aside.</summary>
+    public ImmutableArray<string> Logs { get; init; } = [];
+
+    public ImmutableArray<SurvivingStore> Stores { get; init; } = [];
+
+    /// <summary>The last entry that its node is known to have applied.</summary>
+    public long AppliedIndex { get; init; }
+
+    /// <summary>The parts that are damaged or set aside. A recovery may find what they lack elsewhere.</summary>
+    public ImmutableArray<string> Damage { get; init; } = [];
+
     /// <summary>The problems that make it unusable; empty if there are none.</summary>
     public ImmutableArray<string> Problems { get; init; } = [];
 
     /// <summary>Whether a cluster can be recovered from it.</summary>
     public bool IsUsable => Problems.IsEmpty;
+
+    private long? LogBase { get; init; }
 
     public static SurvivingFolder Read(string path)
     {
@@ -69,31 +89,13 @@ internal sealed record SurvivingFolder(string Path)
 
         try
         {
-            return found.ReadIdentity().ReadLog().ReadRows().ReadMembers();
+            return found.ReadIdentity().ReadPointer().ReadLog().ReadRows().ReadMembers();
         }
         catch (Exception unread)
             when (unread is IOException or UnauthorizedAccessException or StorageException or LogDamageException)
         {
             return found.WithProblem(OneLine.Of(unread));
         }
-    }
-
-    /// <summary>
-    /// Whether etcd's clients have used the cluster. After a crash, the transaction that records this may be only in
-    /// the log.
-    /// </summary>
-    /// <exception cref="IOException">The log can't be read.</exception>
-    public bool HasEtcdClients()
-    {
-        // That transaction always has the same bytes, so the entries are searched without decoding them.
-        var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
-        return Rows!.HasEtcdClients
-            || LogTool
-                .LogLocation.Find(Path, out _)!
-                .Read()
-                .Any(finding =>
-                    finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(marker) >= 0
-                );
     }
 
     /// <summary>Whether this folder, which has the newer log, belongs to a different history than the other.</summary>
@@ -107,16 +109,21 @@ internal sealed record SurvivingFolder(string Path)
 
         // The other folder has applied a write, say at 10:00, and this one has applied none. If they are of one
         // history, this newer log must still have an entry from 10:00 or earlier.
-        return !LogTool
-            .LogLocation.Find(Path, out _)!
-            .Read()
+        // A damaged folder may have lost just that entry, and then proves nothing.
+        return !Logs.SelectMany(LogInspector.Read)
             .Any(finding =>
-                finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command, Payload: var entry } }
-                && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.EarliestWriteTime
+                finding is LogFinding.Damaged or LogFinding.SegmentBegins { BaseIndex: > 0 } && !Damage.IsEmpty
+                || (
+                    finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command } entry }
+                    && Malformed.FindError(entry) is null
+                    && EntryCodec.ReadHeader(entry.Payload.Span).Time <= other.Lineage.EarliestWriteTime
+                )
             );
     }
 
-    private SurvivingFolder WithProblem(string problem) => this with { Problems = Problems.Add(problem) };
+    public SurvivingFolder WithProblem(string problem) => this with { Problems = Problems.Add(problem) };
+
+    private SurvivingFolder WithDamage(string damage) => this with { Damage = Damage.Add(damage) };
 
     private SurvivingFolder ReadIdentity()
     {
@@ -134,6 +141,21 @@ internal sealed record SurvivingFolder(string Path)
             );
     }
 
+    private SurvivingFolder ReadPointer()
+    {
+        var pointer = StorePointer.Read(LocalDisk.Instance, Path);
+        var aside = pointer.HasAside ? new AsideLogs(LocalDisk.Instance, Path).Folders : [];
+        var found = this with { Pointer = pointer, Logs = [.. aside] };
+        return pointer switch
+        {
+            { HasAside: true } => found.WithDamage(
+                $"its node has set aside {string.Join(", ", aside.Prepend("its rows"))}: {pointer.Reason}"
+            ),
+            { Phase: RebuildPhase.DamageRecorded } => found.WithDamage($"its node found it damaged: {pointer.Reason}"),
+            _ => found,
+        };
+    }
+
     private SurvivingFolder ReadLog()
     {
         if (LogTool.LogLocation.Find(Path, out var problem) is not { } location)
@@ -142,43 +164,89 @@ internal sealed record SurvivingFolder(string Path)
         }
 
         var log = Verification.Of(location);
-        var found = this with { Term = log.VoteTerm ?? 0, Last = new LogPosition(log.Last.Index, log.Last.Term) };
-        found = log.VoteTerm is null ? found.WithProblem("it has no vote file") : found;
-        return log.FirstDamage is { } damage ? found.WithProblem($"its log is damaged: {damage}") : found;
+        var logs = Logs.Insert(0, location.Folder);
+        var remains = logs.Select(folder => LogRemains.Read(LocalDisk.Instance, folder)).ToList();
+        var (term, index) = remains.Max(one => one.Last);
+        var found = this with
+        {
+            Term = log.VoteTerm ?? 0,
+            Last = new LogPosition(index, term),
+            Logs = logs,
+            LogBase = remains[0].Base,
+        };
+        found = log.FirstDamage is { } damage ? found.WithDamage($"its log is damaged: {damage}") : found;
+        if (
+            Pointer!.UsesSyncMarker
+            && SyncMarker.Read(LocalDisk.Instance, Path) is { } synced
+            && !remains[0].Reaches(synced)
+        )
+        {
+            found = found.WithDamage($"its log has lost entries after entry {index}");
+        }
+
+        if (log.VoteTerm is null || log.VoteTerm < term)
+        {
+            return found.WithProblem("it has no vote file that fits its log");
+        }
+
+        return found.Damage.IsEmpty || remains.Exists(one => one is { HasEnd: true, Last.Index: > 0 })
+            ? found
+            : found.WithProblem("the end of its log is lost");
     }
 
     private SurvivingFolder ReadRows()
     {
-        var pointer = StorePointer.Read(LocalDisk.Instance, Path);
-        var found = this with { Pointer = pointer };
-        if (pointer.Phase is RebuildPhase.Clearing or RebuildPhase.DamageRecorded)
+        var pointer = Pointer!;
+        var others = Directory.GetDirectories(Path, $"{StorePointer.First.Folder}*").Order(StringComparer.Ordinal);
+        var found = others.Prepend(RowsFolder).Distinct().Aggregate(this, (sum, folder) => sum.ReadStore(folder));
+        var newest = found
+            .Stores.Where(store => !store.IsAside || pointer.HasAside)
+            .MaxBy(store => store.Position.Index);
+        var rows = newest?.Position ?? default;
+        if (found.Rows?.Position.Index < LogBase)
         {
-            return found.WithProblem($"its node found it damaged: {pointer.Reason}");
-        }
-
-        StoreSurvey rows;
-        try
-        {
-            rows = StoreSurvey.Of(System.IO.Path.Combine(Path, pointer.Folder));
-        }
-        catch (StorageException damaged)
-        {
-            return found.WithProblem($"its rows are damaged: {damaged.Reason}");
+            found = found.WithDamage($"its rows end before entry {LogBase}, after which its log begins");
         }
 
         // The pointer names the last snapshot that was installed. If that is beyond the log's end, the installation was
         // interrupted, and the next start finishes it. So the snapshot's entry is the last one.
         var last =
-            pointer.Index > Last.Index && rows.Position.Index >= pointer.Index
+            pointer.Index > Last.Index && rows.Index >= pointer.Index
                 ? new LogPosition(pointer.Index, pointer.Term)
                 : Last;
-        var lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Position.Time);
-        found = found with { Rows = rows, Last = last, Lineage = lineage };
-        return rows.Position.Index > last.Index
+        found = found with
+        {
+            Last = rows.Index > last.Index ? new LogPosition(rows.Index, rows.Term) : last,
+            Lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Time),
+            AppliedIndex = Math.Max(rows.Index, new CommitMarker(LocalDisk.Instance, Path).Read()?.Index ?? 0),
+        };
+        return rows.Index > last.Index && !(pointer.HasAside && Term >= rows.Term)
             ? found.WithProblem(
-                $"its rows stand at entry {rows.Position.Index}, and its log ends at {last.Index}: the log lost its end"
+                $"its rows stand at entry {rows.Index}, and its log ends at {last.Index}: the log lost its end"
             )
             : found;
+    }
+
+    private SurvivingFolder ReadStore(string folder)
+    {
+        var isAside = folder != RowsFolder;
+        SurvivingStore? store = null;
+        try
+        {
+            store = new SurvivingStore(folder, RowStore.PositionOf(folder), IsSound: false, isAside);
+            _ = RowStore.Verify(folder);
+            var survey = StoreSurvey.Of(folder);
+            return this with { Rows = isAside ? Rows : survey, Stores = Stores.Add(store with { IsSound = true }) };
+        }
+        catch (StorageException newer) when (newer.Fault == StorageFault.NewerFormat)
+        {
+            return WithProblem($"its rows can't be read: {newer.Reason}");
+        }
+        catch (StorageException damaged)
+        {
+            var found = store is null ? this : this with { Stores = Stores.Add(store) };
+            return isAside ? found : found.WithDamage($"its rows are damaged: {damaged.Reason}");
+        }
     }
 
     private SurvivingFolder ReadMembers()

@@ -40,6 +40,10 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_allow_fallocate(nint options, byte allows);
 
+    /// <summary>Sets whether reads bypass the page cache: 1 for yes, 0 for no.</summary>
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_use_direct_reads(nint options, byte isDirect);
+
     /// <summary>Changes options of an open column family, given as pairs of strings.</summary>
     [LibraryImport(Library)]
     public static partial void rocksdb_set_options_cf(

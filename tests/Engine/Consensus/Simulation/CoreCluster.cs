@@ -109,7 +109,15 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
             IsNew = loss == Loss.Nothing ? isNew : loss == Loss.Disk,
             RebuildReason = loss == Loss.Nothing ? reason : null,
         };
-        storage.RebuildReason ??= loss == Loss.Log ? "its log is gone" : null;
+        storage.RebuildReason ??= loss is Loss.Log or Loss.Entries ? "its log is gone" : null;
+        storage.LostLogEnd = loss == Loss.Nothing ? _nodes[node]?.Storage.LostLogEnd : null;
+        if (loss == Loss.Entries && !isNew && reason is null)
+        {
+            await using var old = new SimulatedStorage(disk, members, Fail);
+            storage.Votes.Save(old.Votes.Term, old.Votes.VotedFor.Span);
+            storage.LostLogEnd = new(old.Log.TermAt(old.Log.LastIndex) ?? 0, old.Log.LastIndex);
+        }
+
         var options = new ConsensusOptions
         {
             Self = _members[node],

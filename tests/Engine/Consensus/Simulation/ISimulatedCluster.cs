@@ -11,6 +11,9 @@ internal enum Loss
 
     /// <summary>A folder whose log and vote are gone.</summary>
     Log,
+
+    /// <summary>Its entries, to damage. It knows its term, its vote and where its log ended.</summary>
+    Entries,
 }
 
 /// <summary>One node of a simulation, as faults see it.</summary>

@@ -204,7 +204,12 @@ internal sealed class Schedule(ISimulatedCluster cluster, int voters, Random ran
             return false;
         }
 
-        var loss = random.Next(3) == 0 ? Loss.Log : Loss.Disk;
+        var loss = random.Next(6) switch
+        {
+            0 => Loss.Entries,
+            1 => Loss.Log,
+            _ => Loss.Disk,
+        };
         Do($"takes the {loss} of", [victim], cluster.Kill);
         await cluster.StartAsync(victim, loss);
         return true;

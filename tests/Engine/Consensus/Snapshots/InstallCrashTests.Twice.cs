@@ -53,7 +53,7 @@ public sealed partial class InstallCrashTests
                 if (!done.Ended)
                 {
                     var pointer = StoreFolders.Open(after, Data).Pointer;
-                    Assert.True(pointer.Phase is RebuildPhase.Clearing or RebuildPhase.CatchingUp, $"{pointer}");
+                    Assert.True(pointer.Phase == RebuildPhase.DamageRecorded || pointer.HasAside, $"{pointer}");
                     Assert.Equal("a row can't be read", pointer.Reason);
                 }
             }

@@ -172,9 +172,9 @@ public sealed partial class InstallCrashTests
         }
 
         done.Began = true;
-        if (folders.Pointer.Phase == RebuildPhase.None)
+        if (folders.Pointer.HasOwnLog)
         {
-            folders.BeginRebuild("it was damaged");
+            folders.BeginRebuild(folders.Pointer.IsRebuilding ? folders.Pointer.Reason : "it was damaged");
         }
 
         if (folders.Pointer.Phase == RebuildPhase.Clearing)

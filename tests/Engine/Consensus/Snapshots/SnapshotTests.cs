@@ -207,7 +207,7 @@ public sealed class SnapshotTests
     }
 
     [Fact, Long]
-    public async Task A_node_that_is_being_rebuilt_gives_no_vote()
+    public async Task Node_being_rebuilt_elects_nobody_who_lacks_its_lost_entries()
     {
         await using var cluster = await StartAsync(3);
         var leader = await cluster.LeaderAsync(Cancellation);

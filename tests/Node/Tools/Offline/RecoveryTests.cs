@@ -89,9 +89,22 @@ public sealed class RecoveryTests : IDisposable
     [Theory]
     [InlineData("log", "its log is damaged")]
     [InlineData("rows", "its rows are damaged")]
+    [InlineData("noted", "its node found it damaged: a bad block")]
+    public async Task A_damaged_folder_is_named_and_used_if_it_has_lost_no_write(string what, string expected)
+    {
+        await MakeAsync("n1", 3, 50);
+        await MakeAsync("n2", 3, 5);
+        Damage(what);
+        var both = await RunAsync("--data", $"{_folder.Sub("n1")},{_folder.Sub("n2")}", "--i-accept-data-loss");
+        Assert.Equal(ExitCode.Ok, both.Code);
+        Assert.Contains(expected, both.Output, StringComparison.Ordinal);
+        await using var storage = await NodeStorage.OpenAsync(_folder.Sub("n1"), LostCluster.Members);
+        Assert.All(Enumerable.Range(1, 50), row => Assert.NotNull(storage.Rows.Value($"row/{row}")));
+    }
+
+    [Theory]
     [InlineData("vote", "its log is damaged: vote")]
     [InlineData("identity", "its identity.json is missing or damaged")]
-    [InlineData("noted", "its node found it damaged: a bad block")]
     [InlineData("absent", "it is not there")]
     public async Task A_folder_that_can_not_be_trusted_is_named_and_never_chosen(string what, string expected)
     {
@@ -140,6 +153,7 @@ public sealed class RecoveryTests : IDisposable
 
     [Theory]
     [InlineData("--data is missing")]
+    [InlineData("'0' is not the index of a log entry", "--data", "a", "--skip-entry", "7,0")]
     [InlineData("--data names a folder twice", "--data", "a,./a")]
     [InlineData("'b' belongs to no option", "--data", "a", "b")]
     [InlineData(

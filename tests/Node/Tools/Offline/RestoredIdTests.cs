@@ -66,8 +66,8 @@ public sealed class RestoredIdTests : IDisposable
         // A node that joins may replay the whole log, and must come to the same ids.
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
         using var joined = RowStore.Open(_folder.Sub("joined"));
-        RevisionRaise.ApplyRest(joined, storage.Log);
-        RevisionRaise.ApplyRest(storage.Rows, storage.Log);
+        RowReplay.Apply(joined, storage.Log, storage.Log.LastIndex);
+        RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
         var fence = Acquire(storage.Rows).Fence;
         Assert.Equal((shifts, fence), (fence > Year2020, Acquire(joined).Fence));
         Assert.Equal(!shifts, said.Contains("--raise-revision", StringComparison.Ordinal));

@@ -131,6 +131,14 @@ groups:
         annotations:
           summary: 'RocksDB of {{ $labels.instance }} holds writes back'
           runbook: docs/runbooks/RaftClusterStoreStalled.md
+      - alert: RaftClusterDamaged
+        expr: 'raftcluster_scrub_damaged == 1'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has a damaged file'
+          runbook: docs/runbooks/RaftClusterDamaged.md
       - alert: RaftClusterRebuilding
         expr: 'raftcluster_rebuilding == 1'
         for: 30m

@@ -38,6 +38,7 @@ internal sealed partial class LocalReplicaManager
             SmallFile.Replace(LocalDisk.Instance, Path.Combine(folder, RolledBackName), "set back\n"u8);
         }
 
+        SelfRestart.NextStartHeals();
         options.Stop(
             StorageFaults.ExitCodeOf(StorageFault.Corrupt),
             $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one"
@@ -113,6 +114,10 @@ internal sealed partial class LocalReplicaManager
                 Path.Combine(options.Data, LocalReplica.FolderName, DamagedName),
                 "damaged\n"u8
             );
+            if (nodes.Current.Nodes.Length > 1)
+            {
+                SelfRestart.NextStartHeals();
+            }
         }
 
         FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);

@@ -41,6 +41,9 @@ internal sealed class ReplicaFiles : IAsyncDisposable
 
     public long LastIndex => _log.LastIndex;
 
+    public static (string Log, string Rows) FoldersIn(string folder) =>
+        (Path.Combine(folder, "log"), Path.Combine(folder, "rows"));
+
     /// <summary>
     /// Opens the files, replays the log, and calls <paramref name="start"/>, which builds the replica on them. If any
     /// of that fails, the files are closed again.
@@ -55,7 +58,7 @@ internal sealed class ReplicaFiles : IAsyncDisposable
     {
         // OnLogFailure reads this, possibly on another thread.
         var isOpen = false;
-        var logFolder = Path.Combine(folder, "log");
+        var logFolder = FoldersIn(folder).Log;
         var log =
             environment.OpenLog?.Invoke(logFolder)
             ?? SegmentedLog.Open(
@@ -182,7 +185,7 @@ internal sealed class ReplicaFiles : IAsyncDisposable
 
     private static ReplicaStore OpenStore(string folder, ReplicaEnvironment environment) =>
         environment.OpenStore(
-            Path.Combine(folder, "rows"),
+            FoldersIn(folder).Rows,
             new RowStoreOptions
             {
                 BlockCacheBytes = MemoryPlan.OfProcess.ReplicaCache,

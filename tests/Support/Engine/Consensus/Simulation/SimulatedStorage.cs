@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Consensus.Log;
 using RaftCluster.Tests.Consensus.Log.Simulation;
@@ -37,6 +38,8 @@ internal sealed class SimulatedStorage : ICoreStorage, IAsyncDisposable
     public bool IsNew { get; set; }
 
     public string? RebuildReason { get; set; }
+
+    public LogMark? LostLogEnd { get; set; }
 
     public bool IsDrained { get; set; }
 

@@ -1,0 +1,183 @@
+using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Consensus.Hosting;
+
+/// <summary>
+/// Reads all of a node's files in the background, so that damage is found while the other nodes have none. A damaged
+/// node ends, to be rebuilt at its next start, but only while the others can do without it. Until then it serves.
+/// </summary>
+internal sealed partial class Scrubber(
+    NodeStorage storage,
+    RaftCore core,
+    ConsensusOptions options,
+    Action<int, string> stop,
+    TimeProvider time,
+    ILogger logger
+) : IAsyncDisposable
+{
+    // With the pause, a pass reads at most 8 MiB of rows a second.
+    private const int StepBytes = 16 << 20;
+
+    // The node changes its files under a check, so only the same failure so many times in a row counts.
+    private const int Confirmations = 3;
+
+    private static readonly TimeSpan _stepPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(200);
+
+    // The first pass comes early, or a node that restarts often would never make one.
+    private static readonly TimeSpan _soon = TimeSpan.FromMinutes(10);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _running = Task.CompletedTask;
+
+    public void Start()
+    {
+        if (options.ScrubInterval is { } interval)
+        {
+            _running = BackgroundTasks.RunAsync("scrub", OnFailure.Restart, _ => RunAsync(interval), _stopping.Token);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync(TimeSpan interval)
+    {
+        var soon = interval < _soon ? interval : _soon;
+        for (var pause = soon; ; pause = options.Measures.Damage is null ? interval : soon)
+        {
+            // Nodes that have started together must not find their damage, and leave, together.
+            await Task.Delay(pause * (1 - (Random.Shared.NextDouble() / 2)), time, _stopping.Token);
+            await RunPassAsync();
+        }
+    }
+
+    private async Task RunPassAsync()
+    {
+        storage.RewriteDamagedSmallFiles(what => Log.Rewritten(logger, what));
+        var inLog = await CheckLogAsync(Path.Combine(storage.Folders.Data, LogFolder.Name));
+        var own = inLog ?? await CheckRowsAsync(() => storage.Folders.Current);
+
+        // Damage to the tables without a leader is only reported: no other node may have some of their sound rows.
+        var damage = own;
+        if (options.LeaderlessFolders is var (log, rows) && File.Exists(Path.Combine(rows, "CURRENT")))
+        {
+            damage ??= await CheckLogAsync(log) ?? await CheckRowsAsync(() => rows);
+        }
+
+        options.Measures.Damage = damage?.Message;
+        if (damage is null)
+        {
+            options.Measures.ScrubbedAt = time.GetUtcNow().ToUnixTimeMilliseconds();
+            return;
+        }
+
+        Log.Found(logger, damage.Message);
+        if (own is { Code: ExitCode.Corrupt } && await IsDispensableAsync())
+        {
+            await core.LeadershipChanges.ResignBeforeExitAsync();
+            stop(own.Code, inLog is null ? storage.RecordDamage(own.Message) : NodeStorage.Healed(own.Message));
+        }
+    }
+
+    /// <summary>Whether there is a leader, and a majority of the voters responds without this node.</summary>
+    private async Task<bool> IsDispensableAsync()
+    {
+        // Only a leader knows which nodes are being rebuilt.
+        var others = core.Peers.Others.Where(voter => !core.Raft.IsLeading || voter.Recovery == RecoveryStage.Done);
+        var responses = await Task.WhenAll(others.Select(one => VoterReach.RespondsAsync(one.Link!, _stopping.Token)));
+        return core.Raft.Leader is not null && responses.Count(yes => yes) > core.Peers.VoterNames.Length / 2;
+    }
+
+    private async Task<Failure?> CheckRowsAsync(Func<string> folder)
+    {
+        var scrub = new StoreScrub(StepBytes);
+        var isComplete = false;
+        while (true)
+        {
+            var failure = await ConfirmAsync(() => isComplete = scrub.Step(folder()));
+            if (failure is not null || isComplete)
+            {
+                return failure;
+            }
+
+            await Task.Delay(_stepPause, time, _stopping.Token);
+        }
+    }
+
+    // A log is short, and its segments are soon reused, so it is read without a pause.
+    private Task<Failure?> CheckLogAsync(string folder) =>
+        ConfirmAsync(() =>
+        {
+            foreach (var finding in LogInspector.Read(folder))
+            {
+                _stopping.Token.ThrowIfCancellationRequested();
+                if (finding is LogFinding.Damaged(var file, var offset, var what))
+                {
+                    throw new LogDamageException(Path.Combine(folder, file), offset, index: null, what);
+                }
+
+                if (finding is LogFinding.SegmentBegins)
+                {
+                    LibC.DropFromPageCache(Path.Combine(folder, finding.File));
+                }
+            }
+        });
+
+    /// <summary>Repeats a check until it passes, or has failed often enough in the same way.</summary>
+    private async Task<Failure?> ConfirmAsync(Action check)
+    {
+        Exception? last = null;
+        for (var repeats = 0; repeats < Confirmations; )
+        {
+            try
+            {
+                // The check waits for the disk, so it must not take one of the pool's few threads.
+                await Task.Factory.StartNew(
+                    check,
+                    _stopping.Token,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                );
+                return null;
+            }
+            catch (LogDamageException now)
+                when (last is LogDamageException before
+                    && (string.CompareOrdinal(now.Path, before.Path), now.Offset).CompareTo((0, before.Offset)) > 0
+                )
+            {
+                // Damage does not move on. The check has caught up with the log's writer, and all before is sound.
+                return null;
+            }
+            catch (Exception failed) when (failed is StorageException or IOException or LogDamageException)
+            {
+                (repeats, last) = (failed.Message == last?.Message ? repeats + 1 : 1, failed);
+            }
+
+            await Task.Delay(_retryPause, time, _stopping.Token);
+        }
+
+        var code = last is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : LogFaults.CodeOf(last!);
+        return new Failure(code, last!.Message);
+    }
+
+    private sealed record Failure(int Code, string Message);
+
+    private static partial class Log
+    {
+        [LoggerMessage(1246, LogLevel.Error, "scrubbing has found damage: {Damage}")]
+        public static partial void Found(ILogger logger, string damage);
+
+        [LoggerMessage(1247, LogLevel.Warning, "scrubbing has written a file again: {Damage}")]
+        public static partial void Rewritten(ILogger logger, string damage);
+    }
+}

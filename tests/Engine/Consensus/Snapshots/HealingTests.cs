@@ -1,0 +1,170 @@
+using RaftCluster.Node;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Consensus.Snapshots;
+
+/// <summary>Nodes find their damage, and damage on several of them does not add up.</summary>
+public sealed class HealingTests
+{
+    private const int Rows = 30;
+    private const string Segment = "log/0000000000000001.log";
+
+    private static readonly string[] _all = ["n1", "n2", "n3"];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Nodes_that_all_have_damaged_rows_rebuild_them_from_their_logs()
+    {
+        await using var cluster = await StartAsync();
+        var before = cluster.Rows("n1").Applied;
+        foreach (var id in _all)
+        {
+            cluster[id].Fail(new StorageException(id, StorageFault.Corrupt, "a bad block"));
+            Assert.EndsWith("from its log", (await cluster.Stopped(id)).Why, StringComparison.Ordinal);
+            await cluster.StopAsync(id);
+            BitRot.FlipRows(Path.Combine(cluster.FolderOf(id), "store"), 0.1);
+        }
+
+        foreach (var id in _all)
+        {
+            await cluster.StartAsync(id);
+            Assert.Equal(before.StateHash, cluster.Rows(id).Applied.StateHash);
+            Assert.NotNull(cluster.Rows(id).Value("0"));
+            Assert.Null(cluster[id].Status.RebuildReason);
+            Assert.Empty(Directory.GetDirectories(cluster.FolderOf(id), "damaged.*"));
+        }
+    }
+
+    [Theory, InlineData(Segment, 5000), InlineData("store/CURRENT", 3), Essential]
+    public async Task One_sound_node_rebuilds_the_two_others(string file, int offset)
+    {
+        await using var cluster = await StartAsync();
+        var before = cluster.Rows("n1").Applied;
+        await cluster.StopAsync("n1");
+        cluster.Tune = options => options;
+        foreach (var id in _all[1..])
+        {
+            await cluster.StopAsync(id);
+            BitRot.Flip(Path.Combine(cluster.FolderOf(id), file), offset);
+        }
+
+        foreach (var id in _all[1..])
+        {
+            // The second start no longer sees the damaged files.
+            await cluster.StartAsync(id);
+            await cluster.StopAsync(id);
+            await cluster.StartAsync(id);
+            Assert.NotNull(cluster[id].Status.RebuildReason);
+        }
+
+        await cluster.StartAsync("n1");
+
+        await Eventually.HoldsAsync("all are rebuilt", () => cluster.Nodes.All(node => !node.Leadership.IsRebuilding));
+        Assert.All(_all[1..], id => Assert.Equal(before.StateHash, cluster.Rows(id).Applied.StateHash));
+    }
+
+    [Theory, InlineData("log.synced"), InlineData("log/vote"), InlineData("the end"), InlineData("--rebuild")]
+    public async Task Node_that_may_have_forgotten_more_does_not_vote_by_its_old_log(string lost)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync("n2");
+        var data = cluster.FolderOf("n2");
+        BitRot.Flip(Path.Combine(data, Segment), 5000);
+        if (lost is "log/vote" or "--rebuild")
+        {
+            await using var first = await NodeStorage.OpenAsync(data, cluster.Members);
+            Assert.NotNull(((ICoreStorage)first).LostLogEnd);
+        }
+
+        if (lost == "the end")
+        {
+            using var log = File.OpenWrite(Path.Combine(data, Segment));
+            log.SetLength(6000);
+        }
+        else if (lost != "--rebuild")
+        {
+            File.Delete(Path.Combine(data, lost));
+        }
+
+        await using var storage = await NodeStorage.OpenAsync(data, cluster.Members, rebuild: lost == "--rebuild");
+        Assert.NotNull(storage.RebuildReason);
+        Assert.Null(((ICoreStorage)storage).LostLogEnd);
+    }
+
+    [Theory, InlineData("rows"), InlineData("log"), Essential]
+    public async Task Scrubbing_ends_a_damaged_node_only_when_the_others_can_do_without(string what)
+    {
+        await using var cluster = await StartAsync();
+        var measures = await ScrubOftenAsync(cluster, "n2");
+        await cluster.StopAsync("n3");
+        var file = Segment;
+        if (what == "log")
+        {
+            BitRot.Flip(Path.Combine(cluster.FolderOf("n2"), file), 5000);
+        }
+        else
+        {
+            file = BitRot.FlipRows(Path.Combine(cluster.FolderOf("n2"), "store"), 0.1);
+        }
+
+        await Eventually.HoldsAsync("a pass finds it", () => measures.Damage is not null);
+        measures.Damage = null;
+        await Eventually.HoldsAsync("the next pass finds it too", () => measures.Damage is not null);
+        Assert.False(cluster.Stopped("n2").IsCompleted);
+
+        await cluster.StartAsync("n3");
+        var (code, why) = await cluster.Stopped("n2").WaitAsync(Cancellation);
+        Assert.Equal(ExitCode.Corrupt, code);
+        Assert.Contains(file, why, StringComparison.Ordinal);
+
+        await ScrubOftenAsync(cluster, "n2");
+        await cluster["n2"].WaitForRevisionAsync(Rows, Cancellation);
+    }
+
+    [Fact]
+    public async Task Scrubbing_writes_a_damaged_pointer_again()
+    {
+        await using var cluster = await StartAsync();
+        await ScrubOftenAsync(cluster, "n2");
+        var path = Path.Combine(cluster.FolderOf("n2"), StorePointer.FileName);
+        var before = await File.ReadAllBytesAsync(path, Cancellation);
+
+        BitRot.Flip(path, 14);
+
+        await Eventually.HoldsAsync("it is as before", () => File.ReadAllBytes(path).SequenceEqual(before));
+    }
+
+    /// <summary>Restarts a node, and waits for a pass that finds nothing.</summary>
+    private static async Task<ConsensusMeasures> ScrubOftenAsync(TestCluster cluster, string id)
+    {
+        var (measures, often) = (new ConsensusMeasures(), TimeSpan.FromMilliseconds(100));
+        await cluster.StopAsync(id);
+        await cluster.StartAsync(id, with: options => options with { ScrubInterval = often, Measures = measures });
+        await Eventually.HoldsAsync("a pass is complete", () => measures.ScrubbedAt > 0);
+        return measures;
+    }
+
+    /// <summary>Starts a cluster that n1 keeps leading, in which all nodes have applied some rows.</summary>
+    private static async Task<TestCluster> StartAsync()
+    {
+        var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { ElectionTimeout = TimeSpan.FromMinutes(30), SnapshotBytes = 1 << 20 }
+        );
+        await cluster.ElectFirstAsync("n1", Cancellation);
+        await cluster.CountAsync();
+        var random = new Random(1);
+        for (var row = 0; row < Rows; row++)
+        {
+            var put = TestCluster.Put($"{row}", random.GetHexString(500));
+            Assert.IsType<Proposal.Done>(await cluster["n1"].ProposeAsync(put, Durability.Quorum, Cancellation));
+        }
+
+        await Task.WhenAll(cluster.Nodes.Select(node => node.WaitForRevisionAsync(Rows, Cancellation).AsTask()));
+        return cluster;
+    }
+}

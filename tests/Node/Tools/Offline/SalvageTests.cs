@@ -1,0 +1,175 @@
+using System.Security.Cryptography;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Tools.Offline;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.StateMachine;
+using ExitCode = RaftCluster.Node.ExitCode;
+
+namespace RaftCluster.Tests.Node.Tools.Offline;
+
+/// <summary><c>recover</c> on folders that are all damaged, or that all have an entry that can't be applied.</summary>
+public sealed class SalvageTests : IDisposable
+{
+    private const int Last = 200;
+    private const int SegmentBytes = 1 << 16;
+
+    private readonly TemporaryFolder _folder = new();
+
+    private string[] Folders => [_folder.Sub("n1"), _folder.Sub("n2"), _folder.Sub("n3")];
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public async Task Entries_that_fail_are_named_and_left_out_only_on_request()
+    {
+        await MakeAsync(190, 195);
+        await IsRejectedAsync("use --skip-entry 190;");
+        await IsRejectedAsync("use --skip-entry 190,195;", "--skip-entry", "190");
+        await IsRejectedAsync("there is no entry 201", "--skip-entry", "201");
+        await IsRejectedAsync("the rows of every folder have it", "--skip-entry", "5");
+
+        var said = await RecoversAllButAsync(190, 195);
+
+        Assert.Contains("LEFT OUT   entry 195 of term 1", said, StringComparison.Ordinal);
+        Assert.DoesNotContain("WARNING", said, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Leaving_out_an_entry_that_a_node_has_applied_warns()
+    {
+        await MakeAsync();
+        var said = await RecoversAllButAsync(165);
+        Assert.Contains("WARNING: a node has applied entry 165", said, StringComparison.Ordinal);
+        Assert.Contains("row/165", said, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true, false, 0)]
+    [InlineData(false, true, 0)]
+    [InlineData(true, true, 1)]
+    [InlineData(false, false, 3)]
+    public async Task Flips_at_different_places_and_rebuilds_lose_no_row(bool inRows, bool inLogs, int rebuilds)
+    {
+        await MakeAsync();
+        foreach (var (at, data) in Folders.Index())
+        {
+            if (inRows)
+            {
+                BitRot.FlipRows(Path.Combine(data, "store"), (at + 1) / 5.0);
+            }
+
+            if (inLogs)
+            {
+                FlipEntry(data, 180 + (at * 5));
+            }
+
+            await RebuildAsync(data, rebuilds);
+        }
+
+        var said = await RecoversAllButAsync();
+        Assert.Equal(rebuilds > 0, said.Contains("damaged.1", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Rows_that_are_sound_nowhere_make_no_empty_cluster()
+    {
+        await MakeAsync();
+        foreach (var data in Folders)
+        {
+            BitRot.FlipRows(Path.Combine(data, "store"), 0.001);
+            await RebuildAsync(data, times: 1);
+        }
+
+        await IsRejectedAsync("is sound in no folder");
+
+        Directory.Delete(Folders[0], recursive: true);
+        await LostCluster.MakeAsync(Folders[0], "n1", term: 1, entries: 0);
+        await IsRejectedAsync("the new cluster would be empty");
+    }
+
+    [Fact]
+    public async Task Entry_that_is_sound_nowhere_can_be_left_out()
+    {
+        await MakeAsync();
+        Array.ForEach(Folders, data => FlipEntry(data, 180));
+        await IsRejectedAsync("entry 180 is in no log");
+        await RecoversAllButAsync(180);
+    }
+
+    private static string ValueOf(int index) => new Random(index).GetHexString(1000);
+
+    private static void FlipEntry(string data, long index)
+    {
+        var log = Path.Combine(data, "log");
+        var record = LogInspector.Read(log).OfType<LogFinding.Written>().Single(one => one.Entry.Index == index);
+        BitRot.Flip(Path.Combine(log, record.File), record.Offset + 12);
+    }
+
+    private static async Task RebuildAsync(string data, int times)
+    {
+        for (; times > 0; times--)
+        {
+            await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members, true, SegmentBytes);
+        }
+    }
+
+    /// <summary>Makes folders with truncated logs, whose rows stand at the entries 150, 160 and 170.</summary>
+    private async Task MakeAsync(params int[] broken)
+    {
+        foreach (var (at, data) in Folders.Index())
+        {
+            await LostCluster.MakeAsync(data, Path.GetFileName(data), term: 1, entries: 0);
+            await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members, false, SegmentBytes);
+            storage.Folders.EndRebuild();
+            for (var index = 1; index <= Last; index++)
+            {
+                var entry = Entries.Entry(index, Entries.Put($"row/{index:d3}", ValueOf(index)));
+                storage.Log.Append(1, LogEntryKind.Command, broken.Contains(index) ? [.. entry, 0] : entry);
+                Assert.True(index is < 175 or (> 191 and < Last) || await storage.Log.SyncAsync(index));
+            }
+
+            RowReplay.Apply(storage.Rows, storage.Log, 150 + (at * 10));
+            storage.Log.DropBefore(140);
+            await Eventually.HoldsAsync("the log is truncated", () => storage.Log.FirstIndex > 1);
+        }
+    }
+
+    private async Task IsRejectedAsync(string because, params string[] words)
+    {
+        var before = Files();
+        var (code, said) = await RunAsync(words);
+        Assert.Contains(because, said, StringComparison.Ordinal);
+        Assert.Equal(ExitCode.DataFolder, code);
+        Assert.Equal(before, Files());
+    }
+
+    private async Task<string> RecoversAllButAsync(params int[] skipped)
+    {
+        var (code, said) = await RunAsync(skipped is [] ? [] : ["--skip-entry", string.Join(',', skipped)]);
+        Assert.True(code == ExitCode.Ok, said);
+        var data = Folders.Single(one => Directory.Exists(Path.Combine(one, "before-epoch-2")));
+        await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
+        Assert.Null(storage.RebuildReason);
+        Assert.Equal((Last + 1, Last), (storage.Log.FirstIndex, storage.Rows.Applied.Index));
+        var survey = StoreSurvey.Of(storage.Folders.Current, TestContext.Current.CancellationToken);
+        Assert.Equal(Last - skipped.Length, survey.Tables.Single().Rows);
+        Assert.All(
+            Enumerable.Range(1, Last).Except(skipped),
+            index => Assert.Equal(ValueOf(index), storage.Rows.Value($"row/{index:d3}"))
+        );
+        return said;
+    }
+
+    private async Task<(int Code, string Said)> RunAsync(string[] words)
+    {
+        using var said = new StringWriter();
+        string[] all = ["--data", string.Join(',', Folders), "--i-accept-data-loss", .. words];
+        return (await RecoverCommand.RunAsync(all, said, said), said.ToString());
+    }
+
+    private Dictionary<string, string> Files() =>
+        Directory
+            .GetFiles(_folder.Path, "*", SearchOption.AllDirectories)
+            .ToDictionary(file => file, file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file))));
+}
