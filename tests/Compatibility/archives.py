@@ -21,9 +21,9 @@ CONTINUED = ["continued", "sealed, continued"]
 class Archives(Features):
     """Adds the kinds of questions that the record of 0.3.0 does not have."""
 
-    def __init__(self, programs, folder):
-        super().__init__(programs, folder, RELEASE)
-        unpack(RELEASE / "sample.tar.xz", folder)
+    def __init__(self, programs, folder, release=RELEASE):
+        super().__init__(programs, folder, release)
+        unpack(release / "sample.tar.xz", folder)
         for name in ARCHIVES.values():
             shutil.copytree(folder / name, folder / f"stored-{name}")
         write_site_tokens(folder, {})
@@ -64,6 +64,34 @@ class Archives(Features):
     def absolute(self, words):
         """The record names the sample's files relative to its folder."""
         return [self.folder / word if (self.folder / word).exists() else word for word in words]
+
+    def options(self, name):
+        stored = self.absolute(self.sample["options"][name])
+        return ["--site-tokens", self.folder / f"{name[0]}-tokens", *WEBHOOKS, *stored]
+
+    def compare_sites(self, cluster):
+        """Yields the differences of the running sites, before and after they are linked."""
+        wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
+        for stage in ("as stored", "work goes on"):
+            yield from self.compare(stage)
+
+        write_site_tokens(self.folder, self.sample["tokens"])
+        for stage in ("linked again", "new writes"):
+            yield from self.compare(stage)
+        wait("equal state hashes", lambda: len({get(PORTS[name][0], "/v1/cluster")["stateHash"] for name in EU}) == 1)
+        for name in ARCHIVES:
+            wait_for_archive(PORTS[name][0])
+
+    def compare_continued(self):
+        yield from check_files(self.folder)
+        write_site_tokens(self.folder, {})
+        for stage in CONTINUED:
+            yield from self.compare_alone(stage)
+
+    def compare_restored(self, stored):
+        for stage in [stored, *self.sample["restores"]]:
+            if stage not in CONTINUED:
+                yield from self.compare_alone(stage)
 
     def compare_alone(self, stage):
         """Yields the differences of one node: the sample's restored one, or one that is restored now."""
@@ -143,7 +171,7 @@ def files(folder):
 def check_files(folder):
     """A node that understands its small files sets nothing aside, and continues its archive without a full backup."""
     for pattern in ("*damaged*", "leaderless.lost-*"):
-        yield from (f"{file.relative_to(folder)} was set aside" for file in folder.glob(f"[eu][0-9]/{pattern}"))
+        yield from (f"{file.relative_to(folder)} was set aside" for file in folder.glob(f"*/{pattern}"))
     for name in ARCHIVES.values():
         stored, now = files(folder / f"stored-{name}"), files(folder / name)
         yield from (f"{name}/{file} was removed" for file in stored - now)
@@ -158,30 +186,13 @@ def check_data(programs, folder):
         members = ",".join(f"{name}={Transport.url(PORTS[name][0])}/127.0.0.1:{PORTS[name][1]}" for name in VOTERS)
         for name in PORTS:
             failover = ["--members", members, "--failover", "manual"] if name in VOTERS else []
-            cluster.start(name, "--site-tokens", folder / f"{name[0]}-tokens", *WEBHOOKS, *failover,
-                          *record.absolute(record.sample["options"][name]))
+            cluster.start(name, *record.options(name), *failover)
         cluster.elect()
-        wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
-        for stage in ("as stored", "work goes on"):
-            yield from record.compare(stage)
-
-        write_site_tokens(folder, record.sample["tokens"])
-        for stage in ("linked again", "new writes"):
-            yield from record.compare(stage)
-        wait("equal state hashes", lambda: len({get(PORTS[name][0], "/v1/cluster")["stateHash"] for name in EU}) == 1)
-        for name in ARCHIVES:
-            wait_for_archive(PORTS[name][0])
+        yield from record.compare_sites(cluster)
         yield from differences("clean stops", dict.fromkeys(PORTS, 0), cluster.stop())
-
-    yield from check_files(folder)
-    write_site_tokens(folder, {})
-    for stage in CONTINUED:
-        yield from record.compare_alone(stage)
+    yield from record.compare_continued()
 
 
 def check_backups(programs, folder):
     """Yields the differences of a cluster that the release restored, and of those that are restored from its archives."""
-    record = Archives(programs, folder)
-    for stage in ["restored", *record.sample["restores"]]:
-        if stage not in CONTINUED:
-            yield from record.compare_alone(stage)
+    return Archives(programs, folder).compare_restored("restored")

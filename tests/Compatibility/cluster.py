@@ -1,20 +1,26 @@
 """Runs the built programs, and asks nodes over HTTP."""
+import ctypes
+import fcntl
 import http.client
+import itertools
 import json
 import os
+import socket
+import struct
 import subprocess
+import sys
 import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32"}
+COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32", "0.5.0": "c28f3fdb"}
 RELEASES = {version: HERE / version for version in COMMITS}
 ADMIN_TOKEN = "compat-admin-token-0123456789"
 # The stored nodes of 0.1.0 know each other by these HTTP and peer ports of 127.0.0.1. The other clusters use them in turn.
 PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
 # Those of 0.2.0: three nodes of the site eu, and one of the site us.
 PORTS_OF_SITES = {name: (24850 + number, 24860 + number) for number, name in enumerate(["e1", "e2", "e3", "u1"], 1)}
-# Those of 0.3.0 and 0.4.0: three voters and up to two learners of the site eu, one node of the site us, and the
+# Those of 0.3.0 to 0.5.0: three voters and up to two learners of the site eu, one node of the site us, and the
 # webhooks' receiver.
 PORTS_WITH_LEARNERS = {
     name: (24870 + number, 24880 + number) for number, name in enumerate(["e1", "e2", "e3", "e4", "e5", "u1"], 1)}
@@ -29,6 +35,7 @@ NODE_OPTIONS = [
     "--election-timeout", "1m", "--wait", "2m",
     "--disk-reserve", "0",
 ]
+CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 0x1
 
 
 class Failed(Exception):
@@ -57,6 +64,16 @@ class Transport:
         if cls.context:
             return http.client.HTTPSConnection("127.0.0.1", port, timeout=TIMEOUT, context=cls.context)
         return http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT)
+
+
+def claim_ports():
+    """Root on Linux gets a loopback of its own, and True. Everybody else needs the ports to be free."""
+    if is_isolated := sys.platform == "linux" and ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0:
+        with socket.socket() as control:
+            fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+    for port in itertools.chain(*PORTS, *PORTS_OF_SITES.values(), *PORTS_WITH_LEARNERS.values(), [WEBHOOK_PORT]):
+        socket.create_server(("127.0.0.1", port)).close()
+    return is_isolated
 
 
 def run(*command, environment=None, folder=None):
@@ -94,12 +111,12 @@ class Cluster:
                 lines = (self.folder / f"{name}.out").read_text(errors="replace").splitlines()
                 print(f"The log of {name} ends with:", *lines[-10:], sep="\n  ")
 
-    def start(self, name, *options, program=None, settings=NODE_OPTIONS):
+    def start(self, name, *options, program=None, settings=NODE_OPTIONS, data=None):
         """Starts a node on the ports that it had, or on the next ones, and returns its HTTP port once it answers."""
         ports = self.all_ports[[*self.processes, name].index(name)]
         with open(self.folder / f"{name}.out", "wb") as log:
             self.processes[name] = subprocess.Popen(
-                [program or self.programs.node, "--node", name, "--data", self.folder / name, *addresses(ports),
+                [program or self.programs.node, "--node", name, "--data", data or self.folder / name, *addresses(ports),
                  "--admin-token-file", self.token_file, *settings, *options],
                 env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.ports = [http for http, _ in self.all_ports[:len(self.processes)]]
@@ -126,11 +143,12 @@ class Cluster:
             raise Failed(f"raftctl {arguments[0]} ended with {done.returncode}: {done.stderr or done.stdout}")
         return done
 
-    def stop(self):
-        """Stops the nodes as an operator does, and returns their exit codes."""
-        for process in self.processes.values():
+    def stop(self, *names):
+        """Stops these nodes, or all, as an operator does, and returns their exit codes."""
+        processes = {name: self.processes[name] for name in names or self.processes}
+        for process in processes.values():
             process.terminate()
-        return {name: process.wait(TIMEOUT) for name, process in self.processes.items()}
+        return {name: process.wait(TIMEOUT) for name, process in processes.items()}
 
 
 def ask(port, method, path, body=None, headers=None):
@@ -154,7 +172,7 @@ def get(port, path):
 
 def wait(what, condition):
     """Returns the first true value of the condition."""
-    deadline = time.monotonic() + TIMEOUT
+    deadline, pause = time.monotonic() + TIMEOUT, 0.005
     while True:
         try:
             if last := condition():
@@ -163,4 +181,4 @@ def wait(what, condition):
             last = failure
         if time.monotonic() > deadline:
             raise Failed(f"waited {TIMEOUT} s for {what}: {last}")
-        time.sleep(0.2)
+        time.sleep(pause := min(2 * pause, 0.2))

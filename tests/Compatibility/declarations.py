@@ -1,4 +1,4 @@
-"""Looks for the releases' TypeScript types, and for the values of their Helm chart."""
+"""Looks for the releases' TypeScript types, the values of their Helm chart, and the settings of their image."""
 import json
 import re
 
@@ -28,6 +28,14 @@ def check_typescript(programs, folder):
 def check_chart(_programs, _folder):
     """Yields the lines of the releases that the chart's schema and defaults lack."""
     return missing("chart", [*accepted_values(), *default_values()])
+
+
+def check_image(_programs, _folder):
+    """Yields the lines of the releases that the last stage of the image lacks."""
+    text = (HERE.parents[1] / "deploy/node.dockerfile").read_text(encoding="utf-8")
+    stage = text.rpartition("\nFROM ")[2].replace("\\\n", " ")
+    settings = re.findall(r"^(USER|VOLUME|EXPOSE|ENV|ENTRYPOINT) (.*)$", stage, re.M)
+    return missing("image", [f"{word} {value}" for word, values in settings for value in values.split()])
 
 
 def accepted_values():

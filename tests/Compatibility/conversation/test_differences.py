@@ -1,0 +1,43 @@
+"""Shows that neither the masks nor the file of permitted differences can hide a break."""
+
+import unittest
+from email.message import Message
+
+from stored import differences
+
+from .answers import of_response
+from .recording import unexplained
+from .steps import request
+
+FOUND = "a queue | 6. POST /take?w=[1] | status is 403 instead of 200"
+LINE = "  a queue | 6. … | status is 403 instead of 200"
+
+
+def differs(path: str, *bodies: str) -> bool:
+    return any(differences("", *(of_response(request(f"GET {path}"), 200, Message(), body) for body in bodies)))
+
+
+class DifferenceTests(unittest.TestCase):
+    def test_new_member_and_other_revision_are_no_difference(self) -> None:
+        self.assertFalse(differs("/v1/kv", '{"revision":1}', '{"revision":2,"new":1}'))
+
+    def test_masked_member_must_stay_with_its_type(self) -> None:
+        for body in ("{}", '{"revision":"1"}', '{"revision":null}'):
+            self.assertTrue(differs("/v1/kv", '{"revision":1}', body))
+
+    def test_row_must_keep_its_columns_and_digits(self) -> None:
+        for row in ('{"title":1.10,"new":1}', '{"title":1.1}', '{"title":"1.10"}'):
+            self.assertTrue(differs("/v1/tables/t/rows/a", '{"title":1.10}', row))
+            self.assertTrue(differs("/v1/tables/t/rows", '{"value":{"title":1.10}}', f'{{"value":{row}}}'))
+
+    def test_line_permits_only_its_own_difference(self) -> None:
+        other = FOUND.replace("403", "500")
+        self.assertEqual([other], list(unexplained([FOUND, other], f"security hole: theft\r\n{LINE}\r\n")))
+
+    def test_line_without_a_reason_permits_nothing(self) -> None:
+        for above in ("", "nicer: this way", "wrong result: ", "wrong result: a\n", "wrong result: a\nnicer: b"):
+            self.assertIn(FOUND, list(unexplained([FOUND], f"{above}\n{LINE}")))
+
+    def test_line_that_permits_nothing_is_reported(self) -> None:
+        [report] = unexplained([], f"wrong result: a\n{LINE}")
+        self.assertIn("is gone", report)
