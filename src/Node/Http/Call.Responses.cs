@@ -64,7 +64,7 @@ internal sealed partial class Call
         }
     }
 
-    private static bool IsRejectedWithoutData(int status) =>
+    public static bool IsRejectedWithoutData(int status) =>
         status
             is StatusCodes.Status400BadRequest
                 or StatusCodes.Status401Unauthorized

@@ -35,6 +35,15 @@ internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string
             return known;
         }
 
+        // A replayed response has the token of its first attempt.
+        if (
+            known is not null
+            && known.Positions.Any(seen => seen.Id == token.Site.Id && seen.Revision > token.Site.Revision)
+        )
+        {
+            return known;
+        }
+
         // Keep the tokens of all other sites, but leave room in the header for two: the new token, and this site's own.
         var others = (known?.Positions ?? [])
             .Select((position, at) => (Position: position, Text: known!.Text.Substring(at * Length, Length)))

@@ -23,6 +23,10 @@ namespace RaftCluster.Node.Http.Sites;
 /// <param name="serveLocally">Serves the request in this cluster.</param>
 internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<ValueTask> serveLocally) : IHomeChannel
 {
+    // Each reply of another site joins the client's session, because even a rejection tells of rows that may not have
+    // arrived here. A response from this site's own rows goes back to this value.
+    private readonly OtherSites? _seenBefore = call.Options.OtherSites;
+
     /// <summary>
     /// The path to request at the other site. It is built from the key that was checked, because the client's text
     /// could name another row once it is normalized.
@@ -59,7 +63,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
             : ExchangeAsync(site, HttpMethods.Head, Path, [], deadline);
 
-    public ValueTask RespondLocallyAsync() => serveLocally();
+    public ValueTask RespondLocallyAsync()
+    {
+        call.Options.OtherSites = _seenBefore;
+        return serveLocally();
+    }
 
     /// <summary>
     /// Relays a site's response to the client. Its entity tag is left out, because that site's revisions mean nothing
@@ -68,12 +76,6 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     public ValueTask RelayAsync(HomeReply reply)
     {
         var response = (HomeResponse)reply;
-        if (response is { Outcome: HomeOutcome.Done or HomeOutcome.Absent, Session: { } session })
-        {
-            // The client now sees what may not have arrived here, so its later reads must wait for that.
-            call.Options.OtherSites = OtherSites.With(session, call.Options.OtherSites);
-        }
-
         call.SetHeaders(response.Status, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
         headers.ContentType = response.ContentType;
@@ -93,6 +95,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         var response = (HomeResponse)reply;
         var json = response.Json!;
         ReplaceRevisions(json, revision);
+        if (row is not null)
+        {
+            call.Options.OtherSites = _seenBefore;
+        }
+
         call.SetHeaders(response.Status, revision);
         if (row is not null && json.ContainsKey("version"))
         {
@@ -184,6 +191,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
 
                 ChargeCaller(response);
                 var reply = HomeResponse.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
+                if (reply.Session is { } session && !Call.IsRejectedWithoutData(reply.Status))
+                {
+                    call.Options.OtherSites = OtherSites.With(session, call.Options.OtherSites);
+                }
+
                 return WithParsedBody(reply, isWrite, readsVersion);
             }
             catch (Exception failed)

@@ -97,24 +97,44 @@ internal sealed class SiteProgress
     /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
     /// <param name="seen">The session's positions.</param>
     /// <param name="table">
-    /// The table of the request. If it is shared, only the sites that share it are checked. For any other name all
-    /// sites are, because one of them may have just created and shared a table of that name.
+    /// The table of the request. Sites that it does not list are checked too, because one of them may have just been
+    /// added to it, or have created a table of that name.
     /// </param>
     public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
     {
         var shared = _sharedTables.GetValueOrDefault(table);
         foreach (var position in seen)
         {
-            if (NameOf(position.Lineage) is { } name && MayWriteTable(name) && !HasArrived(position, shared))
+            if (NameOf(position.Lineage) is not { } name)
+            {
+                continue;
+            }
+
+            var isHere =
+                shared is null || shared.Definition.Sites.Contains(name)
+                    ? HasArrived(position, shared)
+                    : HasArrived(position, table: null) && !MayHaveJoined(name, shared);
+            if (!isHere)
             {
                 return name;
             }
         }
 
         return null;
-
-        bool MayWriteTable(string site) => shared is null || shared.Definition.Sites.Contains(site);
     }
+
+    /// <summary>
+    /// A link skips a table until one of the table's sites reports that the other site was added. That site gives
+    /// itself away earlier: it relays a third site's position, although no table here has all three.
+    /// </summary>
+    private bool MayHaveJoined(string site, Table table) =>
+        (Array.Find(_links, link => link.Site.Name == site)?.Site.Relayed ?? []).Any(relayed =>
+            NameOf(relayed.Lineage) is { } third
+            && table.Definition.Sites.Contains(third)
+            && !_sharedTables.Values.Any(any =>
+                any.Definition.Sites.Contains(site) && any.Definition.Sites.Contains(third)
+            )
+        );
 
     /// <summary>How far this site has a third site's changes of the given tables.</summary>
     private static SitePosition PositionToRelay(SiteRow third, List<Table> tables)

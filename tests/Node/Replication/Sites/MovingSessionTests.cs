@@ -148,6 +148,58 @@ public sealed class MovingSessionTests
     }
 
     [Fact]
+    public async Task Condition_that_fails_at_the_home_is_part_of_the_session()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, us);
+        await eu.WriteAsync("PUT", Row, "{}");
+        const string Create = """
+            {"if":[{"table":"t","key":"k","exists":false}],"then":[{"op":"put","table":"t","key":"k","value":{}}]}
+            """;
+
+        Answer[] told =
+        [
+            await us.SendAsync("PUT", Row, "{}", "If-None-Match: *"),
+            await us.SendAsync("POST", "/v1/txn", Create),
+        ];
+
+        Assert.Equal([412, 200], told.Select(static response => response.Status));
+        foreach (var response in told)
+        {
+            Assert.True(SessionToken.TryParse(response["Raft-Session"].AsSpan(OneSite), out var ofHome));
+            Assert.True(ofHome.Site.Revision >= Assert.Single(eu.RowsOf()).Revision);
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Site_that_was_just_added_to_a_table_is_waited_for(bool isItCutOff)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Two, eu, us);
+        await LinkAsync(eu, us, asia);
+        await eu.WriteAsync("PUT", Row, """{"v":1}""");
+        await us.GetAsync(Row, Of(await eu.GetAsync(Row)));
+        Assert.Equal(200, (await us.GetAsync(Row, Of(await asia.SendAsync("PUT", "/v1/tables/own", "{}")))).Status);
+        await PartAsync(eu, us);
+        await (isItCutOff ? PartAsync(asia, us) : Task.CompletedTask);
+        var added = await eu.SendAsync("PUT", Table, """{"sites":["eu","us","asia"],"conflicts":"record"}""");
+        Assert.Equal(200, (await asia.GetAsync(Row, Of(added))).Status);
+        var session = Of(await asia.SendAsync("PUT", Row, """{"v":2}"""));
+
+        // A request for an unknown table returns once the link has passed the write.
+        await (isItCutOff ? Task.CompletedTask : us.GetAsync("/v1/tables/unknown/rows/k", session));
+
+        Assert.Equal(503, (await us.GetAsync(Row, session, Briefly)).Status);
+        await LinkAsync(eu, us, asia);
+        Assert.Equal("""{"v":2}""", (await us.GetAsync(Row, session)).Text);
+    }
+
+    [Fact]
     public async Task Table_that_the_other_site_has_just_made_is_waited_for()
     {
         await using var eu = await StartAsync("eu");
