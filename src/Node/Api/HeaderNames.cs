@@ -42,6 +42,7 @@ internal static class HeaderNames
     public const string Revision = "Raft-Revision";
     public const string Role = "Raft-Role";
     public const string Scanned = "Raft-Scanned";
+    public const string TableAbsent = "Raft-Table-Absent";
     public const string Staleness = "Raft-Staleness";
     public const string Term = "Raft-Term";
     public const string Ttl = "Raft-Ttl";

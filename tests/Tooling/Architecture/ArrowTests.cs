@@ -160,12 +160,12 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Every_project_is_in_the_solution_but_two_large_ones()
+    public void Every_project_is_in_the_solution_unless_it_is_built_apart()
     {
         var solution = File.ReadAllText(Path.Combine(Repository.Root, "RaftCluster.sln"));
 
-        // Each downloads hundreds of megabytes: who builds and tests everything else must not need them.
-        string[] apart = ["RaftCluster.Browser.csproj", "RaftCluster.Samples.AppHost.csproj"];
+        // The first two download hundreds of megabytes, and the third needs a client that a script generates.
+        string[] apart = ["RaftCluster.Browser.csproj", "RaftCluster.Samples.AppHost.csproj", "FirstCalls.csproj"];
         Assert.All(
             Repository.Projects(),
             project =>

@@ -65,7 +65,7 @@ internal static class FeedSpec
     private static readonly Schema _changeBatch = Named(
         "ChangeBatch",
         ObjectOf(
-            Required("events", ArrayOf(OneOf(_changeEvent, _envelope))),
+            Required("events", ArrayOf(AnyOf(_changeEvent, _envelope))),
             Required("next", Long, "Where the next batch begins.")
         )
     );
@@ -88,6 +88,12 @@ internal static class FeedSpec
                 AllOf(ObjectOf(Required("event", Exactly("error"))), ProblemSpec.Details)
             )
             .Described("An event of a feed that is not a transaction.")
+    );
+
+    private static readonly Header _tableAbsent = new(
+        HeaderNames.TableAbsent,
+        Bool,
+        "The table does not exist. The feed waits for it."
     );
 
     public static EndpointSpec Follow() =>
@@ -159,13 +165,15 @@ internal static class FeedSpec
                         + "closed and error have their name in the member event.",
                     Body.Of(Text, "text/event-stream")
                         .OrLinesOf(OneOf(_changeEvent, _envelope, _notice))
-                        .Or(Body.Json(_changeBatch))
+                        .Or(Body.Json(_changeBatch)),
+                    _tableAbsent
                 ),
                 new(
                     204,
                     "Nothing came within the wait (application/json only).",
                     Body: null,
-                    new Header(HeaderNames.Next, Long, "Where the next batch begins.")
+                    new Header(HeaderNames.Next, Long, "Where the next batch begins."),
+                    _tableAbsent
                 )
                 {
                     // A HEAD request never gets this response.

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http.Feeds;
@@ -112,6 +113,15 @@ internal static class ReadChanges
         if (query.Check(call, out var revision) is { } problem)
         {
             return call.RejectAsync(problem);
+        }
+
+        // A reader may start before its table is created, but it may also have misspelled the name.
+        if (
+            query.Filter.TableName is [not '$', ..] table and not TableNames.KeyValue
+            && RequestRouter.Find(api, table) is null
+        )
+        {
+            call.Response.Headers[HeaderNames.TableAbsent] = "true";
         }
 
         if (call.IsHead)

@@ -75,6 +75,18 @@ internal sealed class Schema
 
     public static Schema OneOf(params Schema[] choices) => Any.With("oneOf", choices);
 
+    /// <summary>
+    /// One of several named objects that have no discriminator. A generated client can't choose among those, so the
+    /// schema also lists the members of all, from which it makes a single type.
+    /// </summary>
+    public static Schema OneOfObjects(params Schema[] choices)
+    {
+        var members = choices
+            .SelectMany(choice => (Map)((Component)choice.Keywords["$ref"]!).Content["properties"]!)
+            .DistinctBy(member => member.Key);
+        return AllOf(OneOf(choices)).With("type", "object").With("properties", new Map(members));
+    }
+
     public static Schema AnyOf(params Schema[] choices) => Any.With("anyOf", choices);
 
     public static Schema AllOf(params Schema[] parts) => Any.With("allOf", parts);
@@ -92,8 +104,21 @@ internal sealed class Schema
     public static Field Required(string name, Schema schema, string? description = null) =>
         new(name, schema.Described(description), IsRequired: true);
 
-    public static Field Optional(string name, Schema schema, string? description = null) =>
-        new(name, schema.Described(description), IsRequired: false);
+    /// <summary>
+    /// The default of a member goes into its description. Generated clients would send the keyword's value, also where
+    /// the member is not allowed, or where omitting it keeps a stored setting.
+    /// </summary>
+    public static Field Optional(string name, Schema schema, string? description = null)
+    {
+        var keywords = new Map(schema.Keywords);
+        if (keywords.Remove("default", out var value))
+        {
+            var text = value is bool isOn ? (isOn ? "true" : "false") : value;
+            description = FormattableString.Invariant($"{description} Default: {text}.").TrimStart();
+        }
+
+        return new(name, new Schema(keywords).Described(description), IsRequired: false);
+    }
 
     /// <summary>
     /// A schema that is a shared component of the document. Generated clients use this name for a type, so it never

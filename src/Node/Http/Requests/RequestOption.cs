@@ -75,6 +75,7 @@ internal static class RequestOptionNames
         [HeaderNames.Copies] = RequestOption.EchoedResponseHeader,
         [HeaderNames.StandIns] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Leader] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.TableAbsent] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Scanned] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Next] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Node] = RequestOption.EchoedResponseHeader,

@@ -119,11 +119,15 @@ internal static class RangeSpec
         )
     );
 
+    private static readonly Schema _rowsOrCount = Named("RowsOrCount", OneOfObjects(_rows, _count));
+
+    private static readonly Schema _jsonRowsOrCount = Named("JsonRowsOrCount", OneOfObjects(_jsonRows, _count));
+
     public static EndpointSpec Get() =>
         new("getRows", "Reads the rows of a range.")
         {
             Parameters = [.. _selection, CommonSpec.Revision, .. RequestHeaders.OfReads],
-            Responses = [Page(_rows, _item)],
+            Responses = [Page(_rowsOrCount, _item)],
         };
 
     public static EndpointSpec Delete() =>
@@ -165,7 +169,7 @@ internal static class RangeSpec
                         + "its leading columns, and a range on the next one, bound the rows that are read."
                 ),
             ],
-            Responses = [Page(_jsonRows, _jsonItem) with { Headers = [Next, Scanned] }],
+            Responses = [Page(_jsonRowsOrCount, _jsonItem) with { Headers = [Next, Scanned] }],
             Problems = [TableAbsent, NoSuchIndex, IndexNotReady],
         };
 
@@ -184,7 +188,7 @@ internal static class RangeSpec
             "The rows, all of one revision. Accept: application/x-ndjson returns one item per line; with a limit, the "
                 + "header Raft-Next then holds the next page's token. "
                 + "An incomplete response lacks its final HTTP chunk.",
-            Body.Json(OneOf(rows, _count)).OrLinesOf(item),
+            Body.Json(rows).OrLinesOf(item),
             Next
         );
 }

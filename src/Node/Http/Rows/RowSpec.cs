@@ -84,6 +84,9 @@ internal static class RowSpec
             .Closed()
     );
 
+    // Kiota drops a choice that has neither members nor a name.
+    private static readonly Schema _mergePatch = Named("MergePatch", AnyObject);
+
     public static EndpointSpec Get() =>
         new("getRow", "Reads one value.")
         {
@@ -96,7 +99,8 @@ internal static class RowSpec
                         + "as they were written (application/octet-stream if it had no type). "
                         + "Cross-site scripting is kept out by Content-Security-Policy: "
                         + "sandbox and X-Content-Type-Options: nosniff.",
-                    Body.Of(Any, "*/*"),
+                    // Kiota returns a body only if it knows one of its media types.
+                    Body.Of(Any, "*/*").Or(Body.Of(Binary, "text/plain")),
                     ETag,
                     WriteCount,
                     OnLease,
@@ -303,7 +307,7 @@ internal static class RowSpec
                 RequestHeaders.Sloppy,
                 CommonSpec.N,
             ],
-            Body = Body.Of(OneOf(AnyObject, ArrayOf(_step)), JsonRequest.PatchTypes),
+            Body = Body.Of(AnyOf(_mergePatch, ArrayOf(_step)), JsonRequest.PatchTypes),
             Responses =
             [
                 new(200, "The row was changed.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies),
