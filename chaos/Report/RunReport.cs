@@ -23,8 +23,18 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
 
     private readonly IReadOnlyList<Gap> _gaps = Gaps.Measure(history);
 
-    /// <summary>The figures beside those that a long run is to reach.</summary>
-    public IReadOnlyList<Figure> Figures => field ??= Checks.Figures.Of(history, judged, _gaps);
+    /// <summary>The figures beside their targets. A short run has no target for its amount of faults.</summary>
+    public IReadOnlyList<Figure> Figures =>
+        field ??= [
+            .. Checks
+                .Figures.Of(history, judged, _gaps)
+                .Select(figure =>
+                    figure.NeedsLongRun && !IsLong ? figure with { Target = "", IsReached = null } : figure
+                ),
+        ];
+
+    private bool IsLong =>
+        history.Operations.Any(static operation => operation.Begin >= 30 * TimeSpan.MicrosecondsPerMinute);
 
     /// <summary>The figures in one line.</summary>
     public string InOneLine
@@ -93,7 +103,7 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
             text.Append(CultureInfo.InvariantCulture, $"- not judged: {unjudged}\n");
         }
 
-        text.Append("\n| Figure | Here | Thirty minutes on two cores are to reach | |\n|---|---:|---:|---|\n");
+        text.Append("\n| Figure | Here | Target | |\n|---|---:|---:|---|\n");
         foreach (var figure in Figures)
         {
             text.Append(
@@ -152,7 +162,7 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
         {
             true => "reached",
             false => "not reached",
-            null => "not measured",
+            null => figure.NeedsLongRun ? "" : "not measured",
         };
 
     private string Longest(Func<Gap, long> which) =>

@@ -65,8 +65,12 @@ internal sealed record RunOptions
                 + $"{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}"
                 + $"{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}"
                 + $"{(Links == Distance.Near ? "" : $" --links {Links}")}"
-                + $"{(Mutant is null ? "" : $" --mutant {Mutant}")}"
+                + $"{(Mutant is null ? "" : $" --mutant {Mutant}")}{ProgramArgument(Program)}"
         );
+
+    /// <summary>The option <c>--program</c> for a shell, with a space before it; empty for null.</summary>
+    public static string ProgramArgument(string? program) =>
+        program is null ? "" : $" --program '{program.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 }
 
 /// <summary>A fault and the time at which it is scheduled.</summary>

@@ -126,9 +126,7 @@ internal static class RunSuite
             Markup.FromInterpolated($"verdict: [{(judged.Verdict == "ok" ? "green" : "red")}]{judged.Verdict}[/]")
         );
         console.WriteLine(report.InOneLine);
-        var table = new Table()
-            .Border(TableBorder.Rounded)
-            .AddColumns("figure", "here", "thirty minutes on two cores are to reach", "");
+        var table = new Table().Border(TableBorder.Rounded).AddColumns("figure", "here", "target", "");
         foreach (var figure in report.Figures)
         {
             table.AddRow(

@@ -48,5 +48,6 @@ internal sealed record PowerOptions
         $"dotnet run -c Release --project chaos -- power --seed {Seed} --first {run} --runs 1 --nodes {Nodes} "
         + $"--victims {(Victims == Victims.All ? "all" : "one")} --seconds-of-writes {Writing.TotalSeconds} --writers "
         + $"{Writers}"
-        + (NoSync ? " --mutant no-sync" : "");
+        + (NoSync ? " --mutant no-sync" : "")
+        + Chaos.Runs.RunOptions.ProgramArgument(Program);
 }

@@ -62,6 +62,34 @@ public sealed class ReportTests : IDisposable
             StringComparison.Ordinal
         );
 
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(30, true)]
+    public void Only_a_long_run_has_targets_for_its_numbers_of_faults(int minutes, bool hasTargets)
+    {
+        var end = minutes * TimeSpan.MicrosecondsPerMinute;
+
+        var summary = Save(Ops.Write("register/a", "1", end, end + 1, revision: 1));
+
+        Assert.Equal(hasTargets, summary.Contains("| at least 100 | not reached", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void Command_that_repeats_a_run_names_its_program()
+    {
+        var options = new RaftCluster.Chaos.Runs.RunOptions
+        {
+            Nodes = 3,
+            Time = TimeSpan.Zero,
+            Seed = 5,
+            Faults = "all",
+            Folder = _folder,
+            Program = "old build/node",
+        };
+
+        Assert.EndsWith(" --program 'old build/node'", options.Command, StringComparison.Ordinal);
+    }
+
     private string Save(params HistoryRecord[] records)
     {
         var run = new RunRecord
