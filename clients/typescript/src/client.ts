@@ -1,6 +1,7 @@
 import { type ClientOptions, Dispatcher } from './calls/dispatcher.js'
+import { Session } from './calls/session.js'
 import type { ClientStatus } from './calls/status.js'
-import { SignedOut } from './calls/tokens.js'
+import { SignedOut, type TokenProvider } from './calls/tokens.js'
 import { type FeedEvent, type FeedOptions, follow } from './feed.js'
 import { acquire, type Lock, type LockOptions } from './locks.js'
 import { json, JSON_TYPE, read, type ReadOptions, write, type WriteOptions } from './options.js'
@@ -46,6 +47,15 @@ export class RaftCluster {
   /** Whether the client is online, and its user signed in, as far as its calls and feeds have shown. */
   get status(): ClientStatus {
     return this.dispatcher.status.value
+  }
+
+  /**
+   * A view of this client for one user. All its calls, feeds and locks carry that user's token and session. It shares
+   * this client's connections, so a server creates one for each request.
+   */
+  as(token: string | TokenProvider, session: Session = new Session()): RaftCluster {
+    if (!token) throw new TypeError('A view needs its user\'s token.')
+    return new RaftCluster(this.dispatcher.optionsOfView(token, session))
   }
 
   /** Drops what the callback `token` has returned. Call it when the user signs out. `currentToken` needs no call. */

@@ -12,6 +12,8 @@ export interface FeedOptions {
   from?: string | number
   /** Also yields events without changes, whose cursors keep an idle reader ahead of compaction. */
   progress?: boolean
+  /** Is called if the feed has to wait because `table` does not exist. By default it logs a warning. */
+  onAbsentTable?: (table: string) => void
   /** Ends the feed without an error. */
   signal?: AbortSignal
 }
@@ -38,10 +40,12 @@ type Line
 /** A node reports its progress at least this often, in milliseconds. */
 const HEARTBEAT = 20_000
 
+const warnOfAbsentTable = (table: string) => console.warn(`A feed waits for the table ${table}, which does not exist.`)
+
 export async function* follow<T>(
   dispatcher: Dispatcher, options: FeedOptions, owner = new Owner(dispatcher.tokens),
 ): AsyncGenerator<FeedEvent<T>, void> {
-  const { table, prefix, signal } = options
+  const { table, prefix, signal, onAbsentTable = warnOfAbsentTable } = options
   let { next, history } = parseCursor(options.from)
 
   // The last of the rows that a feed from 0 starts with, so that they continue after a renewal or a failure.
@@ -59,6 +63,12 @@ export async function* follow<T>(
       resume = undefined
     })
     if (!reply) continue
+    try {
+      if (table && reply.headers.has('Raft-Table-Absent')) onAbsentTable(table)
+    } catch (error) {
+      reply.stream?.close()
+      throw error
+    }
     history = reply.headers.get('Raft-Session') ?? history
     let isReset = next === 0 && resume === undefined
     let isNodeFine = false

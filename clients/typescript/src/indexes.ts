@@ -33,6 +33,13 @@ export class Indexes<T> {
   async create(name: string, definition: IndexDefinition<T>, options: WriteOptions = {}): Promise<Index> {
     const path = `${this.#path}/${segment(name)}`
     let index = await this.#dispatcher.json<Index>(write('PUT', path, options, json(definition)))
+      .catch(async (error: unknown) => {
+        // Only an administrator may create an index, but any reader may find it.
+        const found = hasCode(error, 'forbidden') ? await this.list(options).catch(() => []) : []
+        const same = found.find(one => one.name === name && one.unique === (definition.unique ?? false))
+        if (!same || JSON.stringify(same.columns) !== JSON.stringify(definition.columns)) throw error
+        return same
+      })
     for (let round = 0; index.state === 'building'; round++) {
       await sleep(backoff(round), options.signal)
       index = await this.#dispatcher.json<Index>(read(path, options))

@@ -102,7 +102,8 @@ try {
   install()
   const strict = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext', '--skipDefaultLibCheck']
   run('node', [here('../node_modules/typescript/bin/tsc'), ...strict, 'types.ts'])
-  run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', 'calls.test.js', 'users.test.js'])
+  const tests = readdirSync(app).filter(name => name.endsWith('.test.js'))
+  run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', ...tests])
 
   cluster = await startCluster({ origin })
   await runManual(cluster, app)

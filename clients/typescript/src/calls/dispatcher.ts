@@ -5,7 +5,7 @@ import { Failures } from './failures.js'
 import { hedged } from './hedge.js'
 import { Nodes } from './nodes.js'
 import { OtherUser, Owner } from './owner.js'
-import { isNodeFailure, isRetryable, isSuccess, lacksKey, retryAfter } from './policy.js'
+import { isNodeFailure, isRetryable, isSuccess, lacksKey, retryAfter, showsData } from './policy.js'
 import { Session, withOtherSites } from './session.js'
 import { type ClientStatus, Status } from './status.js'
 import { backoff, now, sleep, within } from './time.js'
@@ -26,6 +26,8 @@ export interface ClientOptions {
   silenceTimeout?: number
   /** Replaces the global `fetch`. */
   fetch?: typeof fetch
+  /** @internal */
+  view?: { of: Dispatcher, session: Session }
 }
 
 /** How long a node may wait for a leader or a commit, in milliseconds. */
@@ -52,26 +54,36 @@ export class Dispatcher {
   readonly nodes: Nodes
   readonly tokens: Tokens
   readonly status: Status
-  readonly session = new Session()
+  readonly session: Session
   readonly timeout: number
+  readonly #isView: boolean
   readonly #silenceTimeout: number
   readonly #fetch: typeof fetch
 
   /** The nodes whose last response has shown that they repeat a request's `no-store`. */
-  readonly #repeatNoStore = new Set<string>()
+  readonly #repeatNoStore: Set<string>
 
   constructor(options: ClientOptions) {
-    const { nodes, timeout = 15_000, silenceTimeout = 1500, fetch: send } = options
+    const { nodes, timeout = 15_000, silenceTimeout = 1500, fetch: send, view } = options
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
 
     this.#silenceTimeout = silenceTimeout
 
     // A browser's fetch fails if it is called as a method of another object.
     this.#fetch = (target, init) => (send ?? fetch)(target, init)
-    this.nodes = new Nodes([nodes].flat(), silenceTimeout, this.#fetch)
+    this.nodes = view?.of.nodes ?? new Nodes([nodes].flat(), silenceTimeout, this.#fetch)
+    this.#repeatNoStore = view ? view.of.#repeatNoStore : new Set()
+    this.#isView = view !== undefined
+    this.session = view?.session ?? new Session()
     this.tokens = new Tokens(options.token, options.currentToken)
     this.status = new Status(this.nodes.all.length, options.onStatus)
     this.timeout = timeout
+  }
+
+  /** The options of a client that shares only its knowledge of the nodes with this one. */
+  optionsOfView(token: string | TokenProvider, session: Session): ClientOptions {
+    const shared = { nodes: this.nodes.all, timeout: this.timeout, silenceTimeout: this.#silenceTimeout }
+    return { ...shared, fetch: this.#fetch, token, view: { of: this, session } }
   }
 
   async json<T>(call: Call): Promise<T> {
@@ -88,11 +100,12 @@ export class Dispatcher {
     let hasAskedForNewer = false
     const owner = call.owner ?? new Owner(this.tokens)
     const session = call.session ?? this.session
+    const isUsersSession = call.session !== undefined || this.#isView
     const maximumWait = MAXIMUM_WAIT + 1000 * Math.floor((call.body?.length ?? 0) / SLOWEST_REPLICATION / 1000)
     for (let failed = 0; ;) {
       const token = await this.#token(call, owner, rejected, deadline, failures)
       const [node, held, sentAt] = [this.nodes.current, session.token, now()]
-      const ofOtherSites = call.waitsForSites ? session.tokenOfOtherSites(!call.session) : undefined
+      const ofOtherSites = call.waitsForSites ? session.tokenOfOtherSites(!isUsersSession) : undefined
       const grant = call.headers?.['Raft-Session']
 
       // A node rejects a fence beside the token of another site, so that needs the grant's token before it.
@@ -106,7 +119,7 @@ export class Dispatcher {
         'Idempotency-Repeat': repeatOf(call, failures.isOpen ? sentAt - startedAt : undefined),
       })
       if (grant) headers.set('Raft-Session', withOtherSites(grant, ofOtherSites))
-      else if (isFenced && call.session && ofOtherSites) headers.set('Raft-Session', ofOtherSites)
+      else if (isFenced && isUsersSession && ofOtherSites) headers.set('Raft-Session', ofOtherSites)
 
       // Each attempt may take longer than the one before, so that a slow response arrives too.
       const idleTimeout = FIRST_IDLE_TIMEOUT + (call.waits ?? sentAt - startedAt)
@@ -156,7 +169,7 @@ export class Dispatcher {
 
   /** The token for the next attempt. It throws if there is to be no attempt. */
   async #token(call: Call, owner: Owner, rejected: string | undefined, deadline: number, failures: Failures) {
-    const asked = owner.token(rejected, failures.isOpen).then(token => ({ token }))
+    const asked = owner.token(rejected, failures.isOpen, deadline).then(token => ({ token }))
     const found = await within(asked, deadline - now(), call.signal).catch((cause: unknown) => {
       // The status is about whoever is signed in now.
       if (!(cause instanceof SignedOut)) this.status.set(hasNoNetwork() ? 'offline' : 'no-token')
@@ -213,7 +226,7 @@ export class Dispatcher {
     const isResult = isSuccess(reply) || reply.problem?.code === 'absent'
     const isFresh = isResult && isReadOfRows && !reply.headers.has('Raft-Replayed')
     const session = call.session ?? this.session
-    session.observe(reply.headers, isFresh && session.token === sent)
+    session.observe(reply.headers, isFresh && session.token === sent, showsData(reply))
     const covers = reply.headers.get('Raft-Covers')
     if (isResult && covers) call.onPartial?.(covers)
   }

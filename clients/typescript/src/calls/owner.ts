@@ -1,5 +1,5 @@
 import { claimsOf } from './jwt.js'
-import { SignedOut, type Tokens } from './tokens.js'
+import { type Run, SignedOut, type Tokens } from './tokens.js'
 
 const GONE = 'the user who began this has signed out'
 
@@ -17,14 +17,14 @@ export class Owner {
   #signOuts: number
 
   /** If the callback was busy at the beginning, the user may change before it is asked again. */
-  #earlier: Promise<string | undefined> | undefined
+  #earlier: Run | undefined
 
   /** @param user The user, if an earlier run has recorded it. */
   constructor(tokens: Tokens, user?: string) {
     this.#tokens = tokens
     this.#user = user
     this.#signOuts = tokens.signOuts
-    this.#earlier = tokens.awaited
+    this.#earlier = tokens.run
   }
 
   /** The issuer and subject, once a JWT has shown them. */
@@ -36,16 +36,16 @@ export class Owner {
    * The user's current token. It throws `SignedOut` while that user is not signed in.
    * @param isRetry An attempt may have been applied. Another subject would miss the stored outcome of that write.
    */
-  async token(rejected?: string, isRetry = false): Promise<string | undefined> {
+  async token(rejected?: string, isRetry = false, deadline = Infinity): Promise<string | undefined> {
     const tokens = this.#tokens
-    const token = await tokens.get(rejected).catch((failure: unknown) => {
+    const token = await tokens.get(rejected, deadline).catch((failure: unknown) => {
       throw this.#signOuts === tokens.signOuts ? failure : new SignedOut(GONE)
     })
     const wasForgotten = this.#signOuts !== tokens.signOuts
     if (wasForgotten && this.#user === undefined && token !== this.#token) throw new OtherUser(GONE)
     if (this.#earlier) {
-      const earlier = await this.#earlier
-      this.#user ??= claimsOf(earlier).user
+      const earlier = await tokens.userDuring(this.#earlier, claimsOf(token).user)
+      this.#user ??= earlier
       this.#earlier = undefined
     }
     const { user = this.#user } = claimsOf(token)

@@ -14,6 +14,9 @@ const NEVER_RETRIED = ['held', 'disk-full', 'copies-timeout']
 
 export const isSuccess = ({ status }: Reply) => (status >= 200 && status < 300) || status === 304
 
+/** Whether a response may tell something about rows, as a failed condition does. */
+export const showsData = ({ status }: Reply) => ![400, 401, 403, 429, 503].includes(status)
+
 /** A node whose disk is full, or whose index is being built, serves other calls. */
 export const isNodeFailure = ({ status, problem }: Reply) =>
   status >= 500 && status !== 507 && problem?.code !== 'index-not-ready'

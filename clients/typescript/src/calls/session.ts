@@ -8,8 +8,16 @@ const MAXIMUM_SITES = 8
 const isOfSites = (token: string | undefined): token is string => !!token && token.length % SITE_TOKEN_LENGTH === 0
 const siteOf = (token: string) => token.slice(40, 52)
 
+const bytesOf = (text: string) => atob(text.replaceAll('-', '+').replaceAll('_', '/'))
+
 /** These characters end with the revision, in big-endian bytes. */
-const revisionOf = (token: string) => atob(token.slice(16, 28).replaceAll('-', '+').replaceAll('_', '/'))
+const revisionOf = (token: string) => bytesOf(token.slice(16, 28))
+
+/** The time of a site's log orders its tokens across a restore. */
+const timeOf = (token: string) => bytesOf(token.slice(72, 84)).slice(1)
+
+const isOfEarlierHistory = (token: string, other: string) =>
+  !other.startsWith(token.slice(0, HISTORY_LENGTH)) && timeOf(token) < timeOf(other)
 
 /** A table without a leader responds with the revision of its node, which may lag. */
 const isBefore = (token: string, held = '') =>
@@ -17,17 +25,22 @@ const isBefore = (token: string, held = '') =>
   && held.startsWith(token.slice(0, HISTORY_LENGTH))
   && revisionOf(token) < revisionOf(held)
 
-/** Adds to a token what `held` says of other sites. A response repeats only what its request has sent. */
-export function withOtherSites(token: string, held: string | undefined): string {
-  if (!isOfSites(token) || !isOfSites(held)) return token
-  const all = token.slice(0, SITE_TOKEN_LENGTH) + held + token.slice(SITE_TOKEN_LENGTH)
+/** The newer token of each site. The site of `first` stays in front. */
+function merge(first: string, second: string | undefined): string {
+  if (!isOfSites(first) || !isOfSites(second)) return first
+  const all = first.slice(0, SITE_TOKEN_LENGTH) + second + first.slice(SITE_TOKEN_LENGTH)
   const bySite = new Map<string, string>()
-  for (let at = 0; at < all.length && bySite.size < MAXIMUM_SITES; at += SITE_TOKEN_LENGTH) {
+  for (let at = 0; at < all.length; at += SITE_TOKEN_LENGTH) {
     const one = all.slice(at, at + SITE_TOKEN_LENGTH)
-    if (!bySite.has(siteOf(one))) bySite.set(siteOf(one), one)
+    const [site, kept] = [siteOf(one), bySite.get(siteOf(one))]
+    if (!kept || isBefore(kept, one) || (site !== siteOf(first) && isOfEarlierHistory(kept, one))) bySite.set(site, one)
   }
-  return [...bySite.values()].join('')
+  return [...bySite.values()].slice(0, MAXIMUM_SITES).join('')
 }
+
+/** Adds to a token what `held` says of other sites. */
+export const withOtherSites = (token: string, held: string | undefined) =>
+  token.slice(0, SITE_TOKEN_LENGTH) + merge(token, held).slice(SITE_TOKEN_LENGTH)
 
 /**
  * The session of one user, for a program that serves many with one client. Pass it as the option `session`, to the
@@ -77,9 +90,10 @@ export class Session {
   /**
    * Responses arrive in any order, so their revisions decide.
    * @param isFresh Whether the response is at least as new as any token that the client had before.
+   * @param showsData Whether it may tell the user something about rows, as a replay or a failed condition does.
    * @internal
    */
-  observe(headers: Headers, isFresh: boolean): void {
+  observe(headers: Headers, isFresh: boolean, showsData: boolean): void {
     const token = headers.get('Raft-Session')
 
     // An error may repeat another site's token, beside a revision of its own site.
@@ -89,11 +103,18 @@ export class Session {
     // The token of an empty node lacks the mark.
     const isOtherHistory = revision > 0 && !this.#token?.startsWith(token.slice(0, HISTORY_LENGTH))
     const isOtherSite = isOfSites(token) && isOfSites(this.#token) && siteOf(token) !== siteOf(this.#token)
+    const held = this.#token
+
+    // An adopted token yields only if the session loses nothing by that.
     const isNewer = this.#revision === undefined
-      ? isFresh && !isBefore(token, this.#token)
+      ? (isFresh && !isBefore(token, held)) || (showsData && (isOtherSite || isBefore(held ?? '', token)))
       : revision >= this.#revision || isOtherHistory || isOtherSite
-    if (this.#token !== undefined && !isNewer) return
-    this.#token = withOtherSites(token, this.#token)
-    this.#revision = revision
+    if (held === undefined || isNewer) {
+      this.#token = merge(token, held)
+      this.#revision = revision
+    } else if (showsData) {
+      // A response that is older at this site may still be newer at a row's home.
+      this.#token = withOtherSites(held, token)
+    }
   }
 }

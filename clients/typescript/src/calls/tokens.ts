@@ -1,5 +1,5 @@
 import { type Claims, claimsOf, NodeClock } from './jwt.js'
-import { sleep, within } from './time.js'
+import { now, sleep, within } from './time.js'
 
 /**
  * Returns a token. The client calls it for the first request, before a JWT expires, and when a node rejects the token.
@@ -28,11 +28,20 @@ const RENEWAL_TIMEOUT = 30_000
 
 interface Renewal {
   rejected: string | undefined
-  hasStarted: boolean
   token: Promise<string>
 }
 
-/** The current token. Calls share renewals, and only one runs at a time, because a refresh token may work once. */
+/** A run of `currentToken` that is in progress. Neither promise fails. */
+export interface Run {
+  token: Promise<string | undefined>
+  /** Asks once more, in the asynchronous context of the caller that began the run. */
+  repeat(): Promise<string | undefined>
+}
+
+/**
+ * The current token. Only one callback runs at a time, because a refresh token may work once. Calls share the result
+ * of `token`, but never that of `currentToken`, which in a server depends on who asks.
+ */
 export class Tokens {
   readonly clock = new NodeClock()
   readonly #provider: CurrentToken | undefined
@@ -44,7 +53,10 @@ export class Tokens {
   #doubtedAt = -Infinity
   #signOuts = 0
   #renewal: Renewal | undefined
-  #awaited: Promise<string | undefined> | undefined
+  #run: Run | undefined
+
+  /** Whether `currentToken` has named different users to different callers at one time. */
+  #dependsOnCaller = false
 
   constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined) {
     if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
@@ -63,12 +75,24 @@ export class Tokens {
     return this.#signOuts
   }
 
-  /** What `currentToken` is going to return, if it is running. It never fails. */
-  get awaited(): Promise<string | undefined> | undefined {
-    return this.#caches ? undefined : this.#awaited
+  get run(): Run | undefined {
+    return this.#run
   }
 
-  async get(rejected?: string): Promise<string | undefined> {
+  /**
+   * The user of work that began during a run, and whose own run has named `user`. If the two runs differ, either the
+   * user has changed meanwhile, or they had different callers. Repeating the first run tells which.
+   */
+  async userDuring(run: Run, user: string | undefined): Promise<string | undefined> {
+    const earlier = claimsOf(await run.token).user
+    if (earlier === undefined || earlier === user || this.#dependsOnCaller) return user
+    const repeated = claimsOf(await run.repeat()).user
+    if (repeated === earlier) this.#dependsOnCaller = true
+    return repeated === user ? earlier : user
+  }
+
+  /** @param deadline When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
+  async get(rejected?: string, deadline = Infinity): Promise<string | undefined> {
     if (!this.#provider) return this.#token
     const isUsable = this.#token !== undefined && this.#token !== rejected && this.#left() > 0
     if (this.#caches && isUsable) {
@@ -78,7 +102,7 @@ export class Tokens {
     }
 
     // A renewal that did not know of the rejection may have taken the token from a cache.
-    const renewal = this.#join(rejected)
+    const renewal = this.#join(rejected, deadline)
     const token = await renewal.token
     return token === rejected && renewal.rejected !== rejected ? this.get(rejected) : token
   }
@@ -86,6 +110,7 @@ export class Tokens {
   /** Asks for a token that may do better than one that is still valid. It asks once a second, and never fails. */
   async getNewer(token: string, isRejected: boolean): Promise<string | undefined> {
     if (!this.#provider || (!this.#caches && !isRejected)) return token
+    if (!this.#caches) return this.get(token).catch(() => token)
     const isDue = this.#token === token && Math.abs(Date.now() - this.#doubtedAt) >= RENEWAL_PAUSE
     if (isDue) this.#doubtedAt = Date.now()
     await (isDue ? this.#join(isRejected ? token : undefined) : this.#renewal)?.token.catch(() => undefined)
@@ -101,6 +126,7 @@ export class Tokens {
 
   /** Renews the token when that is due. Returns when it has been replaced, or when the signal aborts. */
   async untilReplaced(signal: AbortSignal): Promise<void> {
+    if (!this.#caches) return this.#untilCurrentIsReplaced(signal)
     const first = await this.get().catch(() => this.#token)
     for (;;) {
       await this.#renewal?.token.catch(() => undefined)
@@ -111,6 +137,15 @@ export class Tokens {
     }
   }
 
+  /** The fields of this class may be about another caller's token. */
+  async #untilCurrentIsReplaced(signal: AbortSignal): Promise<void> {
+    const first = await this.get().catch(() => undefined)
+    const { issuedAt = this.clock.now(), expiresAt = Infinity } = claimsOf(first)
+    const dueAt = issuedAt + (expiresAt - issuedAt) * (1 - RENEWAL)
+    do await sleep(first === undefined ? RENEWAL_PAUSE : Math.max(dueAt - this.clock.now(), RENEWAL_PAUSE), signal)
+    while (!signal.aborted && await this.get().catch(() => first) === first)
+  }
+
   #left(): number {
     return (this.#claims.expiresAt ?? Infinity) - this.clock.now()
   }
@@ -119,19 +154,23 @@ export class Tokens {
     return Math.max(this.#left() - this.#lifetime * RENEWAL, RENEWAL_PAUSE - Math.abs(Date.now() - this.#askedAt))
   }
 
-  /** Without a cache, a renewal that has started may name an earlier user. So the next one follows it. */
-  #join(rejected: string | undefined): Renewal {
+  /** Without a cache, each caller waits for a turn of its own. `then` keeps that caller's asynchronous context. */
+  #join(rejected: string | undefined, deadline = Infinity): Renewal {
     const last = this.#renewal
-    if (last && (this.#caches || !last.hasStarted)) return last
-    const start = () => {
-      renewal.hasStarted = true
-      return this.#renew(this.#caches || rejected === (this.#token ?? rejected) ? rejected : undefined)
+    if (last && this.#caches) return last
+    const start = async () => {
+      if (last && now() > deadline) throw new Error('it did not return in time')
+      if (this.#caches || rejected === (this.#token ?? rejected)) return this.#renew(rejected)
+
+      // An earlier turn may have replaced the rejected token already.
+      const token = await this.#renew(undefined)
+      return token === rejected ? this.#renew(rejected) : token
     }
     const end = () => {
       if (this.#renewal === renewal) this.#renewal = undefined
     }
     const token = (last?.token ?? Promise.resolve()).then(start, start).finally(end)
-    const renewal: Renewal = { rejected, hasStarted: false, token }
+    const renewal: Renewal = { rejected, token }
     return this.#renewal = renewal
   }
 
@@ -160,13 +199,25 @@ export class Tokens {
   async #ask(rejected: string | undefined): Promise<string> {
     const asked = Promise.resolve(this.#provider?.({ rejected })).then(token => ({ token }))
     const answer = within(asked, RENEWAL_TIMEOUT)
-    const awaited = this.#awaited = answer.then(found => found?.token ?? undefined, () => undefined)
+    const run = this.#run = this.#caches ? undefined : this.#runOf(answer.then(found => found?.token ?? undefined))
     const found = await answer.finally(() => {
-      if (this.#awaited === awaited) this.#awaited = undefined
+      if (this.#run === run) this.#run = undefined
     })
     if (!found) throw new Error('it did not return in time')
     if (!this.#caches && !found.token) throw new SignedOut('nobody is signed in')
     return checked(found.token)
+  }
+
+  #runOf(token: Promise<string | undefined>): Run {
+    let start: () => void
+    const repeated = new Promise<void>(resolve => start = resolve).then(() => this.get()).catch(() => undefined)
+    return {
+      token: token.catch(() => undefined),
+      repeat() {
+        start()
+        return repeated
+      },
+    }
   }
 }
 
