@@ -1,3 +1,5 @@
+using System.Security.Authentication;
+
 namespace RaftCluster.Cli;
 
 /// <summary>The reason why a node gave no response, in a few words.</summary>
@@ -11,6 +13,8 @@ internal static class RootCause
         failure switch
         {
             TimeoutException or OperationCanceledException => "it did not respond in time",
+            AuthenticationException { Message: var text }
+                when text.Contains("corrupted frame", StringComparison.Ordinal) => "that port speaks no TLS",
             { InnerException: { } inner } => Of(inner),
             _ => failure.Message,
         };

@@ -48,6 +48,7 @@ public partial class RaftClusterClient
         try
         {
             silence.CancelAfter(Timeouts.Of(options.Patience ?? _backupIdleTimeout));
+            await _dispatcher.CheckAddressAsync(endpoint, either.Token);
             using var request = BackupRequest(endpoint, options);
             using var response = await _transport.Http.SendAsync(request, either.Token);
             if (response.StatusCode != HttpStatusCode.OK)
@@ -76,7 +77,7 @@ public partial class RaftClusterClient
             cancellation.ThrowIfCancellationRequested();
             var what = failed switch
             {
-                not OperationCanceledException => failed.GetBaseException().Message,
+                not OperationCanceledException => AttemptSender.Reason(failed),
                 _ when hasStarted => "it fell silent",
                 _ => "it did not start in time",
             };

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace RaftCluster.Client;
 
 /// <content>Issuers of JWTs, and the caller's own identity.</content>
@@ -7,10 +9,32 @@ public partial class RaftClusterClient
     public IssuerCatalog Issuers => new(_dispatcher, _requests);
 
     /// <summary>
+    /// Returns a view of this client for one user. All its calls, feeds and renewals carry that user's token and
+    /// session. It shares this client's connections, so create one for each request. It needs no disposal.
+    /// </summary>
+    /// <param name="token">The user's token or JWT. The view never renews it.</param>
+    /// <param name="session">The user's session, as from a cookie; null starts a new one.</param>
+    /// <exception cref="ArgumentException">The token is null or blank, or a header can't carry it.</exception>
+    [SuppressMessage("Naming", "CA1716", Justification = "The TypeScript client has the same name.")]
+    public virtual RaftClusterClient As(string token, ClientSession? session = null)
+    {
+        var valid =
+            HeaderText.OrNone(token, "The token")
+            ?? throw new ArgumentException("A view needs its user's token.", nameof(token));
+        return new RaftClusterClient(Options.WithOnlyToken(valid), this, session ?? new ClientSession());
+    }
+
+    /// <summary>
     /// Drops the token that <see cref="RaftClusterOptions.RenewToken"/> has returned, so that the next request asks for
     /// another. Call it when the user signs out. Watches that are open continue until you cancel them.
     /// </summary>
-    public void ForgetToken() => _transport.ForgetToken();
+    public void ForgetToken()
+    {
+        if (!_dispatcher.IsView)
+        {
+            _transport.ForgetToken();
+        }
+    }
 
     /// <summary>Returns the name and the rights that the client's token or JWT has.</summary>
     /// <param name="cancellation">Cancels the call.</param>

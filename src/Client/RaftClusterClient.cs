@@ -16,7 +16,7 @@ namespace RaftCluster.Client;
 public partial class RaftClusterClient : IDisposable
 {
     private readonly Transport _transport;
-    private readonly SessionTracker _session = new();
+    private readonly SessionTracker _session;
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
     private readonly RowCalls _kv;
@@ -24,34 +24,15 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>Creates a client with the given options.</summary>
     /// <param name="options">The endpoints, credentials and timeouts.</param>
     public RaftClusterClient(RaftClusterOptions options)
+        : this(Validated(options), parent: null, new ClientSession()) { }
+
+    /// <summary>Creates a client, or a view of <paramref name="parent"/>.</summary>
+    private RaftClusterClient(RaftClusterOptions options, RaftClusterClient? parent, ClientSession session)
     {
-        ArgumentNullException.ThrowIfNull(options);
-        if (options.Endpoints.IsDefaultOrEmpty)
-        {
-            throw new ArgumentException("At least one endpoint is needed.", nameof(options));
-        }
-
-        foreach (var endpoint in options.Endpoints)
-        {
-            if (!endpoint.IsAbsoluteUri || endpoint.Scheme is not ("http" or "https"))
-            {
-                throw new ArgumentException($"An endpoint is an http or https address: {endpoint}", nameof(options));
-            }
-        }
-
-        // Validate the token up front: a line break in it would truncate requests.
-        options = options with
-        {
-            Token = HeaderText.OrNone(options.Token, "The token"),
-        };
-        if (Timeouts.Of(options.SilenceTimeout) <= TimeSpan.Zero)
-        {
-            throw new ArgumentException("SilenceTimeout is a time above zero.", nameof(options));
-        }
-
-        _transport = new Transport(options);
-        _dispatcher = new Dispatcher(options, _transport, _session);
-        _requests = new Requests(options, _session);
+        _session = session.Tracker;
+        _transport = parent?._transport ?? new Transport(options);
+        _dispatcher = new Dispatcher(options, parent?._dispatcher.Connection ?? new(options, _transport), _session);
+        _requests = parent?._requests.For(session) ?? new Requests(options, _session);
         _kv = new RowCalls("kv", "/v1/kv", _dispatcher, _requests);
         Tables = new TableCatalog(_dispatcher, _requests);
         Tokens = new TokenCatalog(_dispatcher, _requests);
@@ -70,6 +51,7 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected RaftClusterClient()
     {
+        _session = new();
         _transport = null!;
         _dispatcher = null!;
         _requests = null!;
@@ -258,7 +240,7 @@ public partial class RaftClusterClient : IDisposable
     ) => _kv.DeleteAsync(key, options, cancellation);
 
     /// <summary>Deletes all rows with a key prefix, in one transaction.</summary>
-    /// <param name="prefix">The key prefix; empty for all rows.</param>
+    /// <param name="prefix">The key prefix; empty for all rows, unless the client has <c>RejectEmptyPrefix</c>.</param>
     /// <param name="options">The durability. The node rejects a precondition.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeletePrefixAsync(
@@ -266,6 +248,14 @@ public partial class RaftClusterClient : IDisposable
         WriteOptions? options = null,
         CancellationToken cancellation = default
     ) => _kv.DeletePrefixAsync(prefix, options, cancellation);
+
+    /// <summary>Deletes every row of <c>kv</c>, in one transaction.</summary>
+    /// <param name="options">The durability and the fences.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual Task<DeleteResult> DeleteAllAsync(
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.DeleteAllAsync(options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select.</param>
@@ -365,16 +355,49 @@ public partial class RaftClusterClient : IDisposable
     /// <inheritdoc/>
     public virtual void Dispose()
     {
-        // A mock has no transport.
-        _transport?.Dispose();
+        // A mock has no connections, and a view only borrows them.
+        if (_dispatcher is { IsView: false })
+        {
+            _transport.Dispose();
+        }
+
         GC.SuppressFinalize(this);
+    }
+
+    private static RaftClusterOptions Validated(RaftClusterOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        if (options.Endpoints.IsDefaultOrEmpty)
+        {
+            throw new ArgumentException("At least one endpoint is needed.", nameof(options));
+        }
+
+        foreach (var endpoint in options.Endpoints)
+        {
+            if (!endpoint.IsAbsoluteUri || endpoint.Scheme is not ("http" or "https"))
+            {
+                throw new ArgumentException($"An endpoint is an http or https address: {endpoint}", nameof(options));
+            }
+        }
+
+        // Validate the token up front: a line break in it would truncate requests.
+        options = options with
+        {
+            Token = HeaderText.OrNone(options.Token, "The token"),
+        };
+        if (Timeouts.Of(options.SilenceTimeout) <= TimeSpan.Zero)
+        {
+            throw new ArgumentException("SilenceTimeout is a time above zero.", nameof(options));
+        }
+
+        return options;
     }
 
     /// <summary>Parses a node's view of the cluster, and remembers its members for routing later calls.</summary>
     private ClusterStatus ReadStatus(Attempt.Responded response)
     {
         var status = ClusterCall.Read(response) ?? throw Requests.Malformed("a view of the cluster");
-        _dispatcher.Selector.LearnMembers(status);
+        _dispatcher.Selector.LearnStatus(response, status);
         return status;
     }
 }

@@ -24,14 +24,15 @@ public sealed record RaftClusterOptions
 
     /// <summary>
     /// Supplies the current token, such as a short-lived one from a vault. It is called before each request, so it
-    /// should cache. Null uses <see cref="TokenFile"/> or <see cref="Token"/>.
+    /// should cache. It runs in the caller's execution context, so it may return the token of a server's current user.
+    /// Null uses <see cref="TokenFile"/> or <see cref="Token"/>.
     /// </summary>
     public Func<CancellationToken, ValueTask<string?>>? TokenProvider { get; init; }
 
     /// <summary>
-    /// Fetches a new token, such as a JWT from an identity provider. The client caches the result. It calls this for
-    /// its first request, after two thirds of a JWT's lifetime, and when a node rejects the token. The first argument
-    /// is that rejected token, or null. It takes precedence over the other sources of a token.
+    /// Fetches a new token, such as a JWT from an identity provider. All callers share the cached result. The
+    /// client calls this for its first request, after two thirds of a JWT's lifetime, and when a node rejects the
+    /// token. The first argument is that rejected token, or null. It takes precedence over other sources of a token.
     /// </summary>
     /// <remarks>While it throws and no token is valid, calls are retried as if no node could be reached.</remarks>
     public Func<string?, CancellationToken, ValueTask<string>>? RenewToken { get; init; }
@@ -81,8 +82,8 @@ public sealed record RaftClusterOptions
     public Consistency Consistency { get; init; } = Consistency.Linearizable;
 
     /// <summary>
-    /// Sends writes and linearizable reads to the leader at its advertised address, which saves a hop. Turn off when
-    /// nodes are only reachable at <see cref="Endpoints"/>.
+    /// Sends writes and linearizable reads to the leader at its advertised address, which saves a hop. That address
+    /// must first show the cluster of <see cref="Endpoints"/>. Turn it off when nodes are only reachable at those.
     /// </summary>
     public bool FollowLeader { get; init; } = true;
 
@@ -106,6 +107,12 @@ public sealed record RaftClusterOptions
     /// not hold, a patch finds no row, or the conditions of a transaction without <c>Else</c> do not hold.
     /// </summary>
     public bool ThrowOnRefusal { get; init; }
+
+    /// <summary>
+    /// Whether <c>DeletePrefixAsync</c> throws <see cref="ArgumentException"/> for an empty prefix, instead of deleting
+    /// every row. <c>DeleteAllAsync</c> does that on purpose.
+    /// </summary>
+    public bool RejectEmptyPrefix { get; init; }
 
     /// <summary>Creates the logger for the category <c>RaftCluster.Client</c>; null disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
@@ -141,4 +148,9 @@ public sealed record RaftClusterOptions
 
     /// <summary><see cref="Patience"/> if it was set; otherwise null.</summary>
     internal TimeSpan? SpecifiedTimeout { get; init; }
+
+    /// <summary>Whether requests carry <see cref="Token"/>, even if null, and never that of another source.</summary>
+    internal bool HasOnlyToken { get; private init; }
+
+    internal RaftClusterOptions WithOnlyToken(string? token) => this with { Token = token, HasOnlyToken = true };
 }

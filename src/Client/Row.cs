@@ -62,14 +62,18 @@ public sealed record Row(
         return value;
     }
 
-    internal Row<T> Typed<T>(JsonTypeInfo<T> type) =>
-        new(Key, As(type), Revision, Version, Created)
+    internal Row<T> Typed<T>(JsonTypeInfo<T> type)
+    {
+        var value = As(type);
+        return new(Key, value, Revision, Version, Created)
         {
+            Baseline = new(new RowBaseline<T>(value, Value)),
             Lease = Lease,
             TimeLeft = TimeLeft,
             Context = Context,
             Conflicts = Conflicts,
         };
+    }
 }
 
 /// <summary>A row whose value was read as <typeparamref name="T"/>.</summary>
@@ -82,6 +86,9 @@ public sealed record Row(
 /// </param>
 public sealed record Row<T>(string Key, T Value, long Revision, long Version, long? Created)
 {
+    /// <summary>It has no value in a row that the application has created.</summary>
+    internal Uncompared<RowBaseline<T>> Baseline { get; init; }
+
     /// <summary>The lease that the row is attached to; null for none.</summary>
     public long? Lease { get; init; }
 

@@ -66,6 +66,26 @@ internal static class ScopeAdvice
         }
     }
 
+    /// <summary>Warns if the cluster serves callers without a token, so that a new token protects nothing.</summary>
+    internal static async Task OfOpenClusterAsync(CommandContext context, RaftClusterClient client)
+    {
+        using var brief = new CancellationTokenSource(_brief.Patience!.Value, context.Terminal.Time);
+        try
+        {
+            if (await client.WhoAmIAsync(brief.Token) is { Name: "" })
+            {
+                await WarnAsync(
+                    context,
+                    "this cluster requires no token. To require one, start every node with --admin-token-file."
+                );
+            }
+        }
+        catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException)
+        {
+            // The token is made, and an older node does not say who the caller is.
+        }
+    }
+
     /// <summary>Whether a table exists; null if that is unknown, or the name can't be a user's table.</summary>
     private static async Task<bool?> IsTableAsync(CommandContext context, RaftClusterClient client, string name)
     {

@@ -57,6 +57,8 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         {
             return new NodeView(Id: null, endpoint, Status: null, RootCause.Of(failed))
             {
+                // The client has found another cluster at a member's address, and has not sent the request.
+                IsForeign = failed.InnerException is InvalidDataException,
                 Denied = failed.Code is "unauthenticated" or "forbidden" ? failed : null,
                 Mismatch = Cli.Failure.OfMismatch(failed),
             };

@@ -84,6 +84,10 @@ internal static class WatchCommand
                                 Prefix = context.Parsed.GetValue(prefix),
                                 Kinds = context.Parsed.GetValue(op) is { } text ? [.. Kinds(text)!] : [],
                                 Patience = context.Timeout,
+                                OnAbsentTable = name =>
+                                    terminal.Error.WriteLine(
+                                        $"raftctl: there is no table '{name}' yet; waiting for it."
+                                    ),
                             }
                         ),
                         context.Parsed.GetValue(limit) ?? long.MaxValue

@@ -16,7 +16,8 @@ internal static class WriteReport
         string key,
         WriteOptions options,
         PutResult result,
-        string changed = "replaced"
+        string changed = "replaced",
+        bool isPatch = false
     )
     {
         // The JSON omits a null. "Replayed" means that an earlier request with this idempotency key did the write.
@@ -63,11 +64,14 @@ internal static class WriteReport
             case PutResult.NotFound:
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case PutResult.Written done:
+                // Scripts read "replaced" for a patch too, so only people get the exact word.
+                var word =
+                    isPatch && line.Result == "replaced" && context.Terminal.IsInteractive ? "patched" : line.Result;
                 await PrintAsync(
                     context,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{line.Result}, revision {done.Revision}, version "
+                        $"{word}, revision {done.Revision}, version "
                             + $"{done.Version}{ReplicasSuffix(done.Copies)}{ConflictsSuffix(done.Conflicts)}"
                     ),
                     result.Replayed

@@ -34,6 +34,9 @@ internal static class ParseErrors
         ["--cacert"] = "--ca",
         ["--token"] = "--token-file",
         ["--keys-only"] = "--keys",
+        ["--sort"] = "--index",
+        ["--sort-by"] = "--index",
+        ["--order-by"] = "--index",
     };
 
     /// <summary>Returns all errors, without duplicates.</summary>
@@ -162,8 +165,11 @@ internal static class ParseErrors
         var path = ExampleHelp.PathOf(at) is { Length: > 0 } above ? $"raftctl {above}" : "raftctl";
         if (!isOption && command.Subcommands.Count == 0)
         {
+            var table = command.Options.Any(option => option.Name == "--table")
+                ? $"--table {word} takes that table, and "
+                : "";
             return command.Options.Any(option => option.Name == "--prefix")
-                ? $"'{path}' does not accept '{word}'; --prefix {word} takes the keys with that prefix"
+                ? $"'{path}' does not accept '{word}'; {table}--prefix {word} takes the keys with that prefix"
                 : $"'{path}' does not accept '{word}'; text with spaces goes into quotes";
         }
 

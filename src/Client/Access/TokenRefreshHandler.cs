@@ -10,7 +10,18 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource tokens) : DelegatingHandler(inner)
 {
-    protected override async Task<HttpResponseMessage> SendAsync(
+    /// <summary>Marks a request that must never get the client's token, not even after a rejection.</summary>
+    internal static readonly HttpRequestOptionsKey<bool> KeepsToken = new(nameof(KeepsToken));
+
+    protected override Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    ) =>
+        request.Options.TryGetValue(KeepsToken, out _)
+            ? base.SendAsync(request, cancellationToken)
+            : SendWithCurrentAsync(request, cancellationToken);
+
+    private async Task<HttpResponseMessage> SendWithCurrentAsync(
         HttpRequestMessage request,
         CancellationToken cancellationToken
     )

@@ -22,6 +22,12 @@ internal abstract record Attempt
         /// </summary>
         internal long SentAt { get; init; }
 
+        /// <summary>The address that the request was sent to; null for a feed or a backup.</summary>
+        internal Uri? Endpoint { get; init; }
+
+        /// <summary>Whether it may tell something about rows, as a failed condition does.</summary>
+        internal bool ShowsData => (int)Status is not (400 or 401 or 403 or 429 or 503);
+
         /// <summary>The number of attempts that the call took, including this one.</summary>
         internal int Attempts { get; init; } = 1;
 

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using System.Security.Authentication;
 
 namespace RaftCluster.Client;
 
@@ -7,7 +8,12 @@ namespace RaftCluster.Client;
 /// and not an exception: <c>NotSent</c> if the request certainly never reached the node, and <c>Lost</c> if it may
 /// have. That difference decides whether a write can be sent again.
 /// </summary>
-internal sealed class AttemptSender(RaftClusterOptions options, Transport transport, NodeMonitor monitor)
+internal sealed class AttemptSender(
+    RaftClusterOptions options,
+    Transport transport,
+    NodeMonitor monitor,
+    AddressBook addresses
+)
 {
     /// <summary>
     /// A body above this size is sent with <c>Expect: 100-continue</c>, so that "too large" arrives as a response
@@ -39,7 +45,63 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
         SendAsync(call, endpoint, LimitsOf(call, limit, limit), cancellation);
 
     /// <summary>Sends one attempt, and reads its whole response.</summary>
-    internal async Task<Attempt> SendAsync(
+    internal Task<Attempt> SendAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation) =>
+        addresses.FindLearned(endpoint) is { } learned
+            ? SendToLearnedAsync(call, endpoint, learned, limits, cancellation)
+            : ExchangeAsync(call, endpoint, limits, cancellation);
+
+    /// <summary>Has a learned address show its cluster, unless it has done so lately.</summary>
+    internal async ValueTask<(string? Proof, Attempt.NotSent? Failure)> CheckAsync(
+        Uri endpoint,
+        TimeSpan limit,
+        CancellationToken cancellation
+    )
+    {
+        var learned = addresses.FindLearned(endpoint);
+        var proof = learned?.Proof;
+        if (learned is null || proof is not null)
+        {
+            return (proof, null);
+        }
+
+        var check = new Call(HttpMethod.Get, "/livez")
+        {
+            Credentials = options.WithOnlyToken(null),
+            SendsWaitHeader = false,
+        };
+        return learned.Record(await ExchangeAsync(check, endpoint, LimitsOf(check, limit, limit), cancellation));
+    }
+
+    private async Task<Attempt> SendToLearnedAsync(
+        Call call,
+        Uri endpoint,
+        LearnedAddress learned,
+        AttemptLimits limits,
+        CancellationToken cancellation
+    )
+    {
+        var started = options.Time.GetTimestamp();
+        var (proof, failure) = await CheckAsync(endpoint, limits.Idle, cancellation);
+        if (failure is not null)
+        {
+            return failure;
+        }
+
+        // A session's own token names the cluster as well as the proof does.
+        var sendsProof = call is { IsWrite: true, Session: null, NewestSession: null };
+        call = sendsProof ? call with { Session = proof } : call;
+        limits = limits with { Total = limits.Total - options.Time.GetElapsedTime(started) };
+        var attempt = await ExchangeAsync(call, endpoint, limits, cancellation);
+        return learned.Judge(attempt, IssuedSession(call, attempt), sendsProof);
+    }
+
+    /// <summary>The response's session token, unless it repeats the request's, which may be another site's.</summary>
+    private static string? IssuedSession(Call call, Attempt attempt) =>
+        attempt is Attempt.Responded response && (response.ShowsData || response.Headers.Session != call.Session)
+            ? response.Headers.Session
+            : null;
+
+    private async Task<Attempt> ExchangeAsync(
         Call call,
         Uri endpoint,
         AttemptLimits limits,
@@ -59,7 +121,8 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
                     : transport.SendAsync(request, endpoint, timer)
             );
             var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
-            return parsed with { SentAt = timer.StartedAt };
+            addresses.Observe(endpoint, IssuedSession(call, parsed));
+            return parsed with { SentAt = timer.StartedAt, Endpoint = endpoint };
         }
         catch (OperationCanceledException stopped)
         {
@@ -126,7 +189,7 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
     private HttpRequestMessage Request(Call call, Uri endpoint, TrackedContent? body, AttemptLimits limits)
     {
         var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
-        var request = Requests.Message(options, call.Method, endpoint, target);
+        var request = Requests.Message(call.Credentials ?? options, call.Method, endpoint, target);
         request.Content = body;
         foreach (var (name, value) in call.Headers)
         {
@@ -183,5 +246,13 @@ internal sealed class AttemptSender(RaftClusterOptions options, Transport transp
     /// <summary>
     /// The innermost message: "Connection refused" rather than "An error occurred while sending the request".
     /// </summary>
-    private static string Reason(Exception failed) => failed.GetBaseException().Message;
+    internal static string Reason(Exception failed) =>
+        failed.GetBaseException() switch
+        {
+            // .NET distinguishes this case only by its message.
+            AuthenticationException { Message: var text }
+                when text.Contains("corrupted frame", StringComparison.Ordinal) =>
+                "that port speaks no TLS, so its address begins with http://",
+            var cause => cause.Message,
+        };
 }

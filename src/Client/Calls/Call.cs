@@ -21,6 +21,9 @@ internal sealed record Call(HttpMethod Method, string Target)
 
     internal (string Name, string Value)[] Headers { get; init; } = [];
 
+    /// <summary>The options whose access token is sent; null for those of the client.</summary>
+    internal RaftClusterOptions? Credentials { get; init; }
+
     /// <summary>The session token to send as <c>Raft-Session</c>; null for none.</summary>
     internal string? Session { get; init; }
 

@@ -142,6 +142,8 @@ internal sealed partial class ClientTelemetry
         }
     }
 
+    internal void WarnOfAbsentTable(string table) => LogAbsentTable(_log, table);
+
     private static string NameOf(Call call) => call.Name.Length > 0 ? call.Name : "cluster";
 
     [LoggerMessage(
@@ -159,6 +161,14 @@ internal sealed partial class ClientTelemetry
         EventName = "LeaderChanged"
     )]
     private static partial void LogLeaderChanged(ILogger log, string previous, string leader, long term);
+
+    [LoggerMessage(
+        20,
+        LogLevel.Warning,
+        "A feed waits for the table {Table}, which does not exist",
+        EventName = "AbsentTable"
+    )]
+    private static partial void LogAbsentTable(ILogger log, string table);
 
     private sealed record KnownLeader(string Leader, long Term);
 }

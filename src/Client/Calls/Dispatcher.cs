@@ -12,12 +12,7 @@ namespace RaftCluster.Client;
 /// Besides the loop, it keeps what responses tell the client for later calls: the session token and the leader.
 /// <see cref="EndpointSelector"/> chooses the node of each attempt, and <see cref="AttemptSender"/> sends it.
 /// </remarks>
-internal sealed class Dispatcher(
-    RaftClusterOptions options,
-    Transport transport,
-    NodeMonitor monitor,
-    SessionTracker session
-)
+internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection connection, SessionTracker session)
 {
     // A call with several nodes to try gives each attempt at least this long, if it has that much left.
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromSeconds(1);
@@ -31,15 +26,22 @@ internal sealed class Dispatcher(
     /// </summary>
     private static readonly TimeSpan _maxUnwatchedWait = TimeSpan.FromSeconds(30);
 
-    private readonly ClientTelemetry _telemetry = new(options);
+    private readonly ClientTelemetry _telemetry = connection.Telemetry;
 
-    private readonly EndpointSelector _selector = new(options.Endpoints, options.FollowLeader, monitor);
+    private readonly EndpointSelector _selector = connection.Selector;
 
-    private readonly AttemptSender _sender = new(options, transport, monitor);
+    private readonly AttemptSender _sender = new(
+        options,
+        connection.Transport,
+        connection.Monitor,
+        connection.Addresses
+    );
     private WriteBatcher? _batcher;
 
-    internal Dispatcher(RaftClusterOptions options, Transport transport, SessionTracker session)
-        : this(options, transport, new NodeMonitor(options, transport.Http, transport), session) { }
+    internal ClusterConnection Connection => connection;
+
+    /// <summary>Whether it sends the calls of one user, for <see cref="RaftClusterClient.As"/>.</summary>
+    internal bool IsView => options.HasOnlyToken;
 
     /// <summary>The newest session token; null for none.</summary>
     internal string? SessionToken => session.Token;
@@ -51,12 +53,11 @@ internal sealed class Dispatcher(
     internal TimeProvider Time => options.Time;
 
     /// <summary>The clock for lease renewals. Its timer callbacks don't need the thread pool.</summary>
-    internal TimeProvider RenewalTime { get; } =
-        options.Time == TimeProvider.System ? new RenewalThreads() : options.Time;
+    internal TimeProvider RenewalTime => connection.RenewalTime;
 
-    internal HttpMessageInvoker Http => transport.Http;
+    internal HttpMessageInvoker Http => connection.Transport.Http;
 
-    internal NodeMonitor Monitor => monitor;
+    internal NodeMonitor Monitor => connection.Monitor;
 
     /// <summary>
     /// Sends a call, with retries. Returns a 2xx, 304 or 404 response, or the 412 of a failed precondition, and throws
@@ -96,7 +97,7 @@ internal sealed class Dispatcher(
         var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
 
         // An earlier response has named a leader whose address is unknown. One call looks it up for all.
-        if (call.PrefersLeader && _selector.TakeUnresolvedLeader())
+        if (call.PrefersLeader && _selector.TakeUnresolvedLeader(IsView))
         {
             await FindLeaderAsync(timeout, cancellation);
         }
@@ -257,8 +258,22 @@ internal sealed class Dispatcher(
             return false;
         }
 
+        if (IsView)
+        {
+            _ = session.Restart(sent, response.Headers.Session);
+        }
+
         session.Observe(response.Headers.Session, response.Headers.Revision, advances: false, rejects: true);
         return session.Token != sent;
+    }
+
+    /// <summary>Throws if a node has advertised an address, and that does not lead to this cluster.</summary>
+    internal async Task CheckAddressAsync(Uri endpoint, CancellationToken cancellation)
+    {
+        if (await _sender.CheckAsync(endpoint, Timeouts.Endless, cancellation) is (_, { } failure))
+        {
+            throw new HttpRequestException(failure.Reason, failure.Cause);
+        }
     }
 
     /// <summary>Sends a call once to one node, without retries.</summary>
@@ -297,17 +312,17 @@ internal sealed class Dispatcher(
             && ClusterCall.Read(response) is { } status
         )
         {
-            _selector.LearnMembers(status);
+            _selector.LearnStatus(response, status);
         }
         else if (attempt is Attempt.Responded { Status: HttpStatusCode.Forbidden })
         {
             // The token may not list the members, so asking again would be useless.
-            _selector.StopResolvingLeaders();
+            _selector.StopResolvingLeaders(IsView);
         }
     }
 
     private WriteBatcher GetBatcher() =>
-        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options.Time, _sender.SendAsync));
+        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, _sender.SendAsync));
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
     private TimeSpan IdleLimit(Call call, Uri endpoint, TimeSpan timeout, TimeSpan remaining)
@@ -315,7 +330,7 @@ internal sealed class Dispatcher(
         // A call that waits at its only endpoint, as for a lock, is resent periodically. That stops two periods before
         // its timeout, so that the last request still has time for a response.
         var waitsAtNode = call.TargetWithin is not null;
-        if (waitsAtNode && remaining > _maxUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
+        if (waitsAtNode && remaining > _maxUnwatchedWait * 2 && !Monitor.HasAlternative(endpoint))
         {
             return _maxUnwatchedWait;
         }
@@ -375,7 +390,7 @@ internal sealed class Dispatcher(
     /// <summary>Takes the session token and the leader from a response, for later calls.</summary>
     private void Learn(Call call, Attempt attempt)
     {
-        if (attempt is Attempt.Responded response)
+        if (attempt is Attempt.Responded response && _selector.IsOfOwnCluster(response))
         {
             // An error response may only echo the token that was sent. That token may be another site's, while the
             // response's revision is this site's, so the two must not be stored together.
@@ -385,10 +400,12 @@ internal sealed class Dispatcher(
                 isEchoed ? null : response.Headers.Session,
                 response.Headers.Revision,
                 advances: call.AdvancesSession && isResult,
-                rejects: SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession)
+                rejects: SessionTracker.IsRejected(response.Problem) && (call.FollowsSession || call.MayDropSession),
+                showsData: response.ShowsData
             );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
             _selector.LearnLeader(
+                response,
                 response.Problem?.Leader?.Id ?? response.Headers.Leader,
                 response.Problem?.Leader?.Url
             );

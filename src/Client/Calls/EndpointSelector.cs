@@ -9,7 +9,13 @@ namespace RaftCluster.Client;
 /// <param name="endpoints">The configured nodes. The leader need not be among them.</param>
 /// <param name="followLeader">Whether to send calls to the leader directly. If not, the nodes forward them.</param>
 /// <param name="monitor">Knows which nodes are unresponsive, and should be avoided.</param>
-internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool followLeader, NodeMonitor monitor)
+/// <param name="addresses">Knows which advertised addresses lead to this cluster.</param>
+internal sealed class EndpointSelector(
+    ImmutableArray<Uri> endpoints,
+    bool followLeader,
+    NodeMonitor monitor,
+    AddressBook addresses
+)
 {
     // The index of the current endpoint.
     private int _current;
@@ -26,13 +32,19 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
     // False once the token has turned out not to be allowed to look addresses up.
     private volatile bool _mayResolve = true;
 
+    // The same for the tokens of views, so that a user without that right costs the client itself nothing.
+    private volatile bool _mayViewsResolve = true;
+
     internal ImmutableArray<Uri> Endpoints => endpoints;
 
     internal Uri? Leader => _leader;
 
     /// <summary>The node for the next attempt.</summary>
     internal Uri Choose(bool prefersLeader) =>
-        prefersLeader && _leader is { } leader && !monitor.IsAvoided(leader)
+        prefersLeader
+        && _leader is { } leader
+        && !monitor.IsAvoided(leader)
+        && addresses.FindLearned(leader) is not { IsAvoided: true }
             ? leader
             : endpoints[FirstUsableIndex(Volatile.Read(ref _current))];
 
@@ -58,11 +70,17 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
     /// Records the leader. <paramref name="named"/> is its id or its address, as a response named it.
     /// <paramref name="url"/> is its address, if the caller knows that.
     /// </summary>
-    internal void LearnLeader(string? named, Uri? url)
+    internal void LearnLeader(Attempt.Responded response, string? named, Uri? url)
     {
-        if (!followLeader || (named is null && url is null))
+        if (!followLeader || (named is null && url is null) || !IsOfOwnCluster(response))
         {
             return;
+        }
+
+        // The client has reached the leader, so it needs no other address for it.
+        if (named is not null && named == response.Headers.Node)
+        {
+            url = response.Endpoint;
         }
 
         // The response may have named the leader by its address.
@@ -88,6 +106,11 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
             return;
         }
 
+        if (url is not null && url != response.Endpoint && !addresses.Learn(url, response.Endpoint!))
+        {
+            url = null;
+        }
+
         // Most responses name the same leader, so avoid a write to the shared field.
         if (_leader != url)
         {
@@ -98,28 +121,53 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
     /// <summary>
     /// Whether a leader was named whose address is unknown. Returns true to only one caller, which then looks it up.
     /// </summary>
-    internal bool TakeUnresolvedLeader() =>
-        _mayResolve
+    internal bool TakeUnresolvedLeader(bool isView) =>
+        (isView ? _mayViewsResolve : _mayResolve)
         && Volatile.Read(ref _unresolved) is not null
         && Interlocked.Exchange(ref _unresolved, null) is not null;
 
     /// <summary>Lets nodes forward from now on, because the token may not read the members' addresses.</summary>
-    internal void StopResolvingLeaders() => _mayResolve = false;
+    internal void StopResolvingLeaders(bool isView)
+    {
+        if (isView)
+        {
+            _mayViewsResolve = false;
+        }
+        else
+        {
+            _mayResolve = false;
+        }
+    }
+
+    /// <summary>False for an address that the application has named for one call, which may be any cluster's.</summary>
+    internal bool IsOfOwnCluster(Attempt.Responded response) =>
+        response.Endpoint is { } source && addresses.Contains(source);
 
     /// <summary>Records the members' addresses.</summary>
-    internal void LearnMembers(ClusterStatus status)
+    internal void LearnMembers(Attempt.Responded response, IEnumerable<(string Id, Uri? Url)> members)
     {
-        var urls = ImmutableDictionary.CreateBuilder<string, Uri>();
-        foreach (var member in status.Members)
+        if (!IsOfOwnCluster(response))
         {
-            if (member.Url is { } url)
+            return;
+        }
+
+        var urls = ImmutableDictionary.CreateBuilder<string, Uri>();
+        foreach (var (id, url) in members)
+        {
+            if (url is not null)
             {
-                urls[member.Id] = url;
+                urls[id] = url;
+                _ = addresses.Learn(url, response.Endpoint!);
             }
         }
 
         _urls = urls.ToImmutable();
-        LearnLeader(status.Leader?.Id, status.Leader?.Url);
+    }
+
+    internal void LearnStatus(Attempt.Responded response, ClusterStatus status)
+    {
+        LearnMembers(response, status.Members.Select(static member => (member.Id, member.Url)));
+        LearnLeader(response, status.Leader?.Id, status.Leader?.Url);
     }
 
     /// <summary>

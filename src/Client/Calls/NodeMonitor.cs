@@ -26,6 +26,9 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     private readonly TimeProvider _time = options.Time;
     private readonly Lock _gate = new();
 
+    // A probe serves all callers, and may go to an address that has not shown its cluster. So it has no token.
+    private readonly RaftClusterOptions _anonymous = options.WithOnlyToken(null);
+
     // Whether any node was ever unusable. Until then, calls skip the lookup of their node.
     private volatile bool _hasSeenSilence;
 
@@ -225,7 +228,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         {
             using var timeout = new CancellationTokenSource(_probeTimeout + Interval, _time);
             // The check "store" is excluded, because it would make the node write to its disk for each probe.
-            using var request = Requests.Message(options, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
+            using var request = Requests.Message(_anonymous, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
             using var response = await SendProbeAsync(request, node.Endpoint, timeout.Token);
             // A node that is not ready, or rejects the probe, is still alive. A 502 or 504 may come from a proxy in
             // front of a dead one.

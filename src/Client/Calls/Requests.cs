@@ -8,7 +8,10 @@ namespace RaftCluster.Client;
 /// Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies. All parts of the
 /// client's public API use it, and pass the call to <see cref="Dispatcher"/>, which sends and retries it.
 /// </summary>
-internal sealed class Requests(RaftClusterOptions options, SessionTracker session)
+/// <param name="options">The client's options.</param>
+/// <param name="session">The client's own session.</param>
+/// <param name="user">In a view, the session of the calls that specify none.</param>
+internal sealed class Requests(RaftClusterOptions options, SessionTracker session, ClientSession? user = null)
 {
     // Keeps Uri from normalizing the path, which would change keys such as "a/../b".
     private static readonly UriCreationOptions _asWritten = new()
@@ -20,11 +23,15 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
 
     internal TimeSpan Timeout => Timeouts.Of(options.Patience);
 
+    internal Requests For(ClientSession other) => new(options, session, other);
+
     internal bool ThrowsOnRejection(WriteOptions write) => write.ThrowOnRefusal ?? options.ThrowOnRefusal;
 
     /// <summary>Builds a read. The name is that of the operation in traces, and the target is path and query.</summary>
     internal Call Read(string name, string target, ReadOptions read)
     {
+        read = user is null ? read : read with { Session = read.Session ?? user };
+
         // A table's own default is requested by sending no header. It is treated as linearizable here.
         var consistency =
             read.Consistency ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
@@ -63,6 +70,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     /// <summary>Builds a write. The name is that of the operation in traces, such as <c>kv.put</c>.</summary>
     internal Call Write(string name, HttpMethod method, string target, ReadOnlyMemory<byte> body, WriteOptions write)
     {
+        write = user is null ? write : write with { Session = write.Session ?? user };
         var headers = WriteHeaders(name, write);
         var grantSession = GrantSessionOf(write);
         var otherSitesToken = TokenOfOtherSites(write.Session, target);
@@ -257,6 +265,11 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         if (options.Token is { } token)
         {
             message.Headers.Put("Authorization", $"Bearer {token}");
+        }
+
+        if (options.HasOnlyToken)
+        {
+            message.Options.Set(TokenRefreshHandler.KeepsToken, true);
         }
 
         return message;

@@ -156,10 +156,18 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     internal Task<DeleteResult> DeletePrefixAsync(string prefix, WriteOptions? options, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        // An empty prefix deletes all rows, which the node does only if "all" confirms it.
-        var target = prefix.Length == 0 ? $"{path}?prefix=&all=true" : $"{path}?prefix={KeyText.Escape(prefix)}";
-        return DeleteTargetAsync(target, key: null, options, cancellation);
+        if (prefix.Length > 0)
+        {
+            return DeleteTargetAsync($"{path}?prefix={KeyText.Escape(prefix)}", key: null, options, cancellation);
+        }
+
+        return dispatcher.Options.RejectEmptyPrefix
+            ? throw new ArgumentException("The prefix is empty. DeleteAllAsync deletes every row.", nameof(prefix))
+            : DeleteAllAsync(options, cancellation);
     }
+
+    internal Task<DeleteResult> DeleteAllAsync(WriteOptions? options, CancellationToken cancellation) =>
+        DeleteTargetAsync($"{path}?prefix=&all=true", key: null, options, cancellation);
 
     /// <summary>
     /// Lists a range page by page. Unless the query has a page size, that adapts to the size of the rows.

@@ -33,12 +33,7 @@ internal static class RowUpdate
             );
         }
 
-        var fresh = new ReadOptions
-        {
-            Consistency = Consistency.Linearizable,
-            Patience = options.Patience,
-            Session = options.Session,
-        };
+        var fresh = ReadBefore(options);
         for (var pauses = 0; ; pauses++)
         {
             var read = (await get(key, fresh, cancellationToken)).Row;
@@ -73,6 +68,15 @@ internal static class RowUpdate
             await Task.Delay(pause, cancellationToken);
         }
     }
+
+    /// <summary>The options of the read that a compare-and-swap starts with.</summary>
+    internal static ReadOptions ReadBefore(WriteOptions write) =>
+        new()
+        {
+            Consistency = Consistency.Linearizable,
+            Patience = write.Patience,
+            Session = write.Session,
+        };
 
     /// <summary>Applies a typed change to a row, preserving the columns that the type lacks.</summary>
     internal static byte[] Typed<T>(Row? read, Func<T?, T> change, JsonTypeInfo<T> type)
@@ -112,27 +116,8 @@ internal static class RowUpdate
             var ttl => ttl == Timeout.InfiniteTimeSpan ? null : ttl,
         };
 
-    /// <summary>
-    /// Applies the difference between <paramref name="before"/> and <paramref name="after"/> to a row, and returns its
-    /// JSON. The other columns of the row stay as they are.
-    /// </summary>
-    private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after)
-    {
-        foreach (var (name, _) in before.Where(column => !after.ContainsKey(column.Key)))
-        {
-            _ = row.Remove(name);
-        }
-
-        foreach (var (name, column) in after)
-        {
-            if (!before.TryGetPropertyValue(name, out var old) || !JsonNode.DeepEquals(old, column))
-            {
-                row[name] = column?.DeepClone();
-            }
-        }
-
-        return System.Text.Encoding.UTF8.GetBytes(row.ToJsonString());
-    }
+    private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after) =>
+        MergePatch.Bytes(RowOverlay.Apply(row, before, after));
 
     private static JsonObject Columns<T>(T value, JsonTypeInfo<T> type) =>
         JsonSerializer.SerializeToNode(value, type) as JsonObject

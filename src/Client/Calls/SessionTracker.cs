@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 
 namespace RaftCluster.Client;
@@ -42,6 +43,9 @@ internal sealed class SessionTracker
     /// <summary>The characters of a token that end with its revision, in big-endian bytes.</summary>
     private static readonly Range _revisionRange = 16..28;
 
+    /// <summary>The characters of a site's token that have one other byte, and then the time of its log.</summary>
+    private static readonly Range _timeRange = 72..84;
+
     private volatile TokenState? _current;
     private volatile bool _wasSetByCaller;
 
@@ -75,31 +79,40 @@ internal sealed class SessionTracker
         IsSiteTokens(one) && IsSiteTokens(other) && !one.AsSpan()[_siteRange].SequenceEqual(other.AsSpan()[_siteRange]);
 
     /// <summary>
-    /// Returns a response's token, extended by the tokens of other sites that <paramref name="held"/> has. For each
-    /// other site, the held token is preferred: the response only echoes what its request has sent, which is never
-    /// newer.
+    /// Returns a token that begins as <paramref name="token"/> does, and has for each other site the newer of the two
+    /// sessions' tokens. A response has the newer one if it comes from a row's home.
     /// </summary>
-    internal static string WithOtherSites(string token, string? held)
-    {
-        if (held is null || !IsSiteTokens(token) || !IsSiteTokens(held))
-        {
-            return token;
-        }
+    internal static string WithOtherSites(string token, string? held) =>
+        SpansSites(token, held) ? token[..SiteTokenLength] + Merge(token, held)[SiteTokenLength..] : token;
 
-        if (held.Length == SiteTokenLength && !AreOfTwoSites(token, held))
-        {
-            return token;
-        }
+    private static bool SpansSites(string token, [NotNullWhen(true)] string? held) =>
+        held is not null
+        && IsSiteTokens(token)
+        && IsSiteTokens(held)
+        && (held.Length > SiteTokenLength || AreOfTwoSites(token, held));
 
-        var all = token[..SiteTokenLength] + held + token[SiteTokenLength..];
-        return string.Concat(
-            Enumerable
-                .Range(0, all.Length / SiteTokenLength)
-                .Select(at => all.Substring(at * SiteTokenLength, SiteTokenLength))
-                .DistinctBy(static one => one[_siteRange])
+    /// <summary>Returns the newer token of each site. The site of <paramref name="first"/> stays in front.</summary>
+    private static string Merge(string first, string second) =>
+        string.Concat(
+            (first[..SiteTokenLength] + second + first[SiteTokenLength..])
+                .Chunk(SiteTokenLength)
+                .Select(static one => new string(one))
+                .GroupBy(static one => one[_siteRange])
                 .Take(MaxSites)
+                .Select(
+                    static (site, at) =>
+                        site.Aggregate(
+                            (one, other) =>
+                                IsBefore(one, other) || (at > 0 && IsOfEarlierHistory(one, other)) ? other : one
+                        )
+                )
         );
-    }
+
+    private static bool IsOfEarlierHistory(string one, string other) =>
+        IsOtherHistory(one, other, MarkedHistoryLength)
+        && BytesOf(one, _timeRange) is [_, .. var time]
+        && BytesOf(other, _timeRange) is [_, .. var otherTime]
+        && time.AsSpan().SequenceCompareTo(otherTime) < 0;
 
     /// <summary>Gives up a token that a node has rejected, unless a concurrent response has replaced it.</summary>
     /// <returns>
@@ -131,7 +144,8 @@ internal sealed class SessionTracker
     /// Whether the response is at least as new as any token this client could have had before.
     /// </param>
     /// <param name="rejects">Whether the response rejects the session token that was sent.</param>
-    internal void Observe(string? token, long? revision, bool advances, bool rejects = false)
+    /// <param name="showsData">Whether the response may tell the user something about rows.</param>
+    internal void Observe(string? token, long? revision, bool advances, bool rejects = false, bool showsData = false)
     {
         if (token is null)
         {
@@ -147,26 +161,41 @@ internal sealed class SessionTracker
         {
             var current = _current;
             var isKnown = current?.Token == token && (current.Revision is not null || !advances);
-            if (current is not null && (isKnown || !Supersedes(current)))
-            {
-                return;
-            }
-
-            var next = new TokenState(rejects ? token : WithOtherSites(token, current?.Token), revision);
-            if (Interlocked.CompareExchange(ref _current, next, current) == current)
+            var next = isKnown ? current : After(current);
+            if (
+                ReferenceEquals(next, current)
+                || ReferenceEquals(Interlocked.CompareExchange(ref _current, next, current), current)
+            )
             {
                 return;
             }
         }
 
+        TokenState After(TokenState? held)
+        {
+            if (held is null || Supersedes(held))
+            {
+                return new(!rejects && SpansSites(token, held?.Token) ? Merge(token, held.Token) : token, revision);
+            }
+
+            // A response that is older at this site may still be newer at a row's home.
+            return showsData && SpansSites(held.Token, token)
+                ? held with
+                {
+                    Token = WithOtherSites(held.Token, token),
+                }
+                : held;
+        }
+
         // A token of another history or site always wins, because their revisions can't be compared. A token that was
-        // set by the caller has no known revision, so only a response that is at least as new replaces it.
+        // set by the caller yields only if the session loses nothing by that.
         bool Supersedes(TokenState held) =>
             held.Revision is { } heldRevision
                 ? revision >= heldRevision
                     || IsOtherHistory(token, held.Token, length)
                     || AreOfTwoSites(token, held.Token)
-                : advances && !IsBefore(token, held.Token);
+                : (advances && !IsBefore(token, held.Token))
+                    || (showsData && (IsBefore(held.Token, token) || AreOfTwoSites(token, held.Token)));
     }
 
     /// <summary>
@@ -174,14 +203,14 @@ internal sealed class SessionTracker
     /// without a leader, whose responses have the revision of a node that may lag.
     /// </summary>
     private static bool IsBefore(string token, string held) =>
-        RevisionOf(token) is { } revision
-        && RevisionOf(held) is { } heldRevision
+        BytesOf(token, _revisionRange) is { } revision
+        && BytesOf(held, _revisionRange) is { } heldRevision
         && !IsOtherHistory(token, held, MarkedHistoryLength)
         && revision.AsSpan().SequenceCompareTo(heldRevision) < 0;
 
-    private static byte[]? RevisionOf(string token) =>
-        token.Length > _revisionRange.End.Value && Base64Url.IsValid(token.AsSpan()[_revisionRange])
-            ? Base64Url.DecodeFromChars(token.AsSpan()[_revisionRange])
+    private static byte[]? BytesOf(string token, Range range) =>
+        token.Length > range.End.Value && Base64Url.IsValid(token.AsSpan()[range])
+            ? Base64Url.DecodeFromChars(token.AsSpan()[range])
             : null;
 
     /// <summary>

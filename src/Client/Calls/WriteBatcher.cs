@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Net;
 using System.Text.Encodings.Web;
 using System.Text.Json;
@@ -15,21 +14,24 @@ namespace RaftCluster.Client;
 internal sealed record BatchedWrite(string Operation, string Key, ReadOnlyMemory<byte> Value, string? ContentType);
 
 /// <summary>
-/// Batches concurrent writes, per node: the writes that arrive while a request is in flight form the next request. A
-/// node batches its proposals in the same way, so this adds little latency and saves requests. Each write gets its own
-/// response, as if it had been sent alone, and is retried individually.
+/// Batches concurrent writes, per node and access token: the writes that arrive while a request is in flight form the
+/// next request. A node batches its proposals in the same way, so this adds little latency and saves requests. Each
+/// write gets its own response, as if it had been sent alone, and is retried individually.
 /// </summary>
 /// <remarks>
 /// <see cref="Dispatcher"/> calls <see cref="TryAsync"/> for each attempt of such a write, which queues it and waits.
 /// There is no background loop. The queue is flushed when a write arrives, when a batch ends, and by a timer if the
 /// last batch is slow. The first write to an idle node is therefore sent at once, in a batch of one.
 /// </remarks>
-/// <param name="time">The clock.</param>
+/// <param name="options">The client's options.</param>
 /// <param name="send">
 /// Sends one request to a node, within a time limit. Its result is the response, or <c>NotSent</c>, or <c>Lost</c> if
 /// the request may have been applied.
 /// </param>
-internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, CancellationToken, Task<Attempt>> send)
+internal sealed class WriteBatcher(
+    RaftClusterOptions options,
+    Func<Call, Uri, TimeSpan, CancellationToken, Task<Attempt>> send
+)
 {
     /// <summary>
     /// The maximum size of a batched value. For larger values the bytes dominate the cost, not the requests.
@@ -64,7 +66,19 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         SkipValidation = true,
     };
 
-    private readonly ConcurrentDictionary<Uri, NodeQueue> _queues = new();
+    private static readonly ExecutionContext _emptyContext = CaptureEmptyContext();
+
+    private readonly ConcurrentDictionary<(Uri Endpoint, string? Token), NodeQueue> _queues = new();
+
+    // When a node was found not to support batches.
+    private readonly ConcurrentDictionary<Uri, long> _unbatchedSince = new();
+
+    private readonly TimeProvider _time = options.Time;
+
+    // Only this source may give each caller another token.
+    private readonly Func<CancellationToken, ValueTask<string?>>? _provider = options.RenewToken is null
+        ? options.TokenProvider
+        : null;
 
     /// <summary>Tries a write at a node, together with others.</summary>
     /// <param name="call">The write.</param>
@@ -74,23 +88,24 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     /// <returns>The attempt's result; null if nothing was applied and the write must be sent unbatched.</returns>
     internal async Task<Attempt?> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation)
     {
-        var queue = _queues.GetOrAdd(endpoint, static _ => new NodeQueue());
-        var waiting = new PendingWrite(call, time.GetTimestamp(), limit);
-        lock (queue)
+        if (_unbatchedSince.TryGetValue(endpoint, out var since) && _time.GetElapsedTime(since) < _unbatchedPeriod)
         {
-            if (queue.UnbatchedSince is { } since && time.GetElapsedTime(since) < _unbatchedPeriod)
-            {
-                return null;
-            }
-
-            queue.Queue.Enqueue(waiting);
+            return null;
         }
 
-        SendReadyBatches(queue, endpoint);
-        using var end = new CancellationTokenSource(limit, time);
+        var waiting = new PendingWrite(call, _time.GetTimestamp(), limit);
+        using var end = new CancellationTokenSource(limit, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(end.Token, cancellation);
         try
         {
+            var token = _provider is null ? null : HeaderText.OrNone(await _provider(either.Token), "The token");
+            var queue = _queues.GetOrAdd((endpoint, token), static key => new NodeQueue(key.Token));
+            lock (queue)
+            {
+                queue.Queue.Enqueue(waiting);
+            }
+
+            SendReadyBatches(queue, endpoint);
             return await waiting.Completion.Task.WaitAsync(either.Token);
         }
         catch (OperationCanceledException stopped) when (either.IsCancellationRequested)
@@ -102,26 +117,38 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
                 ? new Attempt.Lost("no response in time", stopped)
                 : new Attempt.NotSent("no capacity for it in time", stopped);
         }
+        catch (Exception failed)
+            when (failed is HttpRequestException or IOException or OperationCanceledException && waiting.TryClaim())
+        {
+            // The provider has not reached its vault.
+            return new Attempt.NotSent(AttemptSender.Reason(failed), failed);
+        }
+    }
+
+    /// <summary>.NET does not expose its empty context, but a thread that inherits none has it.</summary>
+    private static ExecutionContext CaptureEmptyContext()
+    {
+        ExecutionContext? empty = null;
+        var thread = new Thread(() => empty = ExecutionContext.Capture());
+        thread.UnsafeStart();
+        thread.Join();
+        return empty!;
     }
 
     private void SendReadyBatches(NodeQueue queue, Uri endpoint)
     {
         while (TakeBatch(queue, endpoint) is { } batch)
         {
-            // A batch serves many callers, so it must not inherit one caller's trace or synchronization context.
-            var trace = Activity.Current;
-            var context = SynchronizationContext.Current;
-            Activity.Current = null;
-            SynchronizationContext.SetSynchronizationContext(null);
-            try
-            {
-                _ = ExchangeAsync(queue, endpoint, batch);
-            }
-            finally
-            {
-                SynchronizationContext.SetSynchronizationContext(context);
-                Activity.Current = trace;
-            }
+            // A batch serves many callers, so it must not inherit one caller's trace, user or synchronization context.
+            ExecutionContext.Run(
+                _emptyContext,
+                state =>
+                {
+                    SynchronizationContext.SetSynchronizationContext(null);
+                    _ = ExchangeAsync(queue, endpoint, batch);
+                },
+                state: null
+            );
         }
     }
 
@@ -156,11 +183,17 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
 
             if (taken.Count == 0)
             {
+                // Tokens come and go. A write that still joins this queue flushes it as usual.
+                if (queue is { InFlight: 0, Token: not null })
+                {
+                    _ = _queues.TryRemove(new((endpoint, queue.Token), queue));
+                }
+
                 return null;
             }
 
             queue.InFlight++;
-            queue.SentAt = time.GetTimestamp();
+            queue.SentAt = _time.GetTimestamp();
             return taken;
         }
     }
@@ -171,7 +204,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     /// </summary>
     private bool IsDueOrScheduleCheck(NodeQueue queue, Uri endpoint)
     {
-        var left = MaxBatchDelay - time.GetElapsedTime(queue.SentAt);
+        var left = MaxBatchDelay - _time.GetElapsedTime(queue.SentAt);
         if (left <= TimeSpan.Zero)
         {
             return true;
@@ -180,7 +213,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         if (queue.Queue.Count > 0 && !queue.IsTimerRunning)
         {
             queue.IsTimerRunning = true;
-            queue.Timer ??= time.CreateTimer(
+            queue.Timer ??= _time.CreateTimer(
                 _ => OnTimer(queue, endpoint),
                 null,
                 Timeout.InfiniteTimeSpan,
@@ -210,13 +243,14 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             var call = new Call(HttpMethod.Post, "/v1/batch")
             {
                 Body = Compose(batch),
+                Credentials = _provider is null ? null : options.WithOnlyToken(queue.Token),
                 ContentType = "application/json",
                 IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
             };
 
             // The batch runs as long as its most patient caller waits. No single caller may cancel it for the others.
-            var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(time)), CancellationToken.None);
-            Complete(queue, batch, attempt);
+            var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(_time)), CancellationToken.None);
+            Complete(endpoint, batch, attempt);
         }
         catch (Exception failure)
         {
@@ -234,7 +268,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
     }
 
-    private void Complete(NodeQueue queue, List<PendingWrite> batch, Attempt attempt)
+    private void Complete(Uri endpoint, List<PendingWrite> batch, Attempt attempt)
     {
         if (attempt is Attempt.Responded { Status: HttpStatusCode.OK } response)
         {
@@ -252,13 +286,13 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
                     or HttpStatusCode.RequestEntityTooLarge
                     or HttpStatusCode.UnsupportedMediaType,
             };
+
+        // A write that is sent alone asks the provider again, which may have a newer token by now.
+        isRejected |= _provider is not null && attempt is Attempt.Responded { Status: HttpStatusCode.Unauthorized };
         if (attempt is Attempt.Responded { Status: HttpStatusCode.NotFound })
         {
             // The node is too old to support batches, so send writes individually for a while.
-            lock (queue)
-            {
-                queue.UnbatchedSince = time.GetTimestamp();
-            }
+            _unbatchedSince[endpoint] = _time.GetTimestamp();
         }
 
         // After a rejection, which one invalid item is enough for, null makes each caller send its write alone and get
@@ -321,9 +355,11 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         return text.WrittenSpan.ToArray();
     }
 
-    /// <summary>The queue and state for one node. Lock the object itself to access it.</summary>
-    private sealed class NodeQueue
+    /// <summary>The queue and state for one node and token. Lock the object itself to access it.</summary>
+    private sealed class NodeQueue(string? token)
     {
+        public string? Token => token;
+
         public Queue<PendingWrite> Queue { get; } = new();
 
         public int InFlight { get; set; }
@@ -338,9 +374,6 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         /// Flushes the queued writes. It holds no resources once it has fired, so it is never disposed.
         /// </summary>
         public ITimer? Timer { get; set; }
-
-        /// <summary>When the node was found not to support batches; null if it was not.</summary>
-        public long? UnbatchedSince { get; set; }
     }
 
     /// <summary>A write that is queued or waiting for its response.</summary>

@@ -98,6 +98,10 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
                     _history = feed.Session ?? _history;
                     maySwitchHistory = false;
+                    if (feed.IsTableAbsent && _query.Table is { } table)
+                    {
+                        (_query.OnAbsentTable ?? _dispatcher.Connection.Telemetry.WarnOfAbsentTable)(table);
+                    }
 
                     // The first rows of this connection begin the snapshot, unless it resumes one.
                     var isFirst = resume is null;

@@ -38,6 +38,8 @@ internal sealed class FeedConnection : IDisposable
     /// <summary>The session token that identifies the feed's history; null if the node sent none.</summary>
     internal string? Session => _response.Headers.TryGetValues("Raft-Session", out var values) ? values.First() : null;
 
+    internal bool IsTableAbsent => _response.Headers.Contains("Raft-Table-Absent");
+
     /// <summary>Opens the feed at a node.</summary>
     /// <param name="dispatcher">Carries the request.</param>
     /// <param name="endpoint">The node.</param>
@@ -127,10 +129,7 @@ internal sealed class FeedConnection : IDisposable
     public void Dispose() => _response.Dispose();
 
     private static Attempt.Lost Lost(Exception failed, string timeoutReason, string errorPrefix) =>
-        new(
-            failed is OperationCanceledException ? timeoutReason : errorPrefix + failed.GetBaseException().Message,
-            failed
-        );
+        new(failed is OperationCanceledException ? timeoutReason : errorPrefix + AttemptSender.Reason(failed), failed);
 
     /// <summary>Removes the next line from the buffer; null if it is not complete yet.</summary>
     private byte[]? TakeLine()

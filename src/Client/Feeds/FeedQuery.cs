@@ -38,6 +38,12 @@ public sealed record FeedQuery
     /// </summary>
     public bool WithProgress { get; init; }
 
+    /// <summary>
+    /// Is called with <see cref="Table"/> if the feed connects while no such table exists. The feed waits for it,
+    /// unless this throws. Null logs a warning.
+    /// </summary>
+    public Action<string>? OnAbsentTable { get; init; }
+
     /// <summary>Builds the path and query for one connection.</summary>
     /// <param name="from">Replaces <see cref="From"/>, because a feed that reconnects starts later.</param>
     /// <param name="resume">The row after which an interrupted snapshot continues, escaped; null for none.</param>

@@ -39,11 +39,8 @@ internal sealed class LeaseRenewer : IDisposable
             Timeout.InfiniteTimeSpan
         );
         ScheduleExpiry();
-        // The caller's context, its trace above all, must not last as long as the lease.
-        using (ExecutionContext.SuppressFlow())
-        {
-            _ = RunAsync(_stop.Token);
-        }
+        // The renewals keep the caller's execution context, in which a TokenProvider finds the lease's user.
+        _ = RunAsync(_stop.Token);
     }
 
     /// <summary>Cancelled when the lease no longer exists, or its TTL has elapsed without a renewal.</summary>
@@ -118,7 +115,7 @@ internal sealed class LeaseRenewer : IDisposable
     /// <returns>The timestamp at which the successful request was sent; null if the lease does not exist.</returns>
     private async Task<long?> RenewAsync(TimeSpan timeout, CancellationToken stop)
     {
-        // In tests this runs on the thread that advances the clock. Don't inherit its trace.
+        // The caller's trace must not last as long as the lease.
         Activity.Current = null;
         return await _leases.RenewAsync(_id, timeout, Session, stop);
     }

@@ -94,6 +94,8 @@ public sealed class ClusterMembers
             throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
         }
 
-        return Requests.Body(response, ClientJson.Default.MembershipInfo, expected: "a list of the members");
+        var listed = Requests.Body(response, ClientJson.Default.MembershipInfo, expected: "a list of the members");
+        _dispatcher.Selector.LearnMembers(response, listed.Members.Select(static member => (member.Id, member.Url)));
+        return listed;
     }
 }

@@ -36,10 +36,23 @@ public class IndexCatalog
         string name,
         IndexDefinition definition,
         CancellationToken cancellation = default
-    ) =>
-        await CreateAsync(name, definition, cancellation) is { State: IndexState.Ready } ready
-            ? ready
-            : await WaitUntilReadyAsync(name, progress: null, cancellation);
+    )
+    {
+        ArgumentNullException.ThrowIfNull(definition);
+
+        // Only an administrator may create an index, so a service without that role must find it first.
+        var index = await GetAsync(name, _current, cancellation);
+        if (
+            index is null or { State: IndexState.Failed }
+            || index.Unique != definition.Unique
+            || !index.Columns.SequenceEqual(definition.Columns)
+        )
+        {
+            index = await CreateAsync(name, definition, cancellation);
+        }
+
+        return index.State is IndexState.Ready ? index : await WaitUntilReadyAsync(name, progress: null, cancellation);
+    }
 
     /// <summary>Creates an index, or builds a failed one again, and does not wait for the build.</summary>
     /// <param name="name">The index's name.</param>

@@ -9,10 +9,6 @@ namespace RaftCluster.Client;
 /// </summary>
 internal static class MergePatch
 {
-    /// <summary>Returns the patch that turns one value into another, omitting what is unchanged.</summary>
-    internal static byte[] Between<T>(T before, T after, JsonTypeInfo<T> type) =>
-        Bytes(Between(Object(before, type), Object(after, type)));
-
     /// <summary>
     /// Returns a patch with every property of a value, including those that serialization omits, such as nulls.
     /// </summary>
@@ -33,7 +29,8 @@ internal static class MergePatch
         return Bytes(patch);
     }
 
-    private static JsonObject Between(JsonObject before, JsonObject after)
+    /// <summary>Returns the patch that turns one value into another, omitting what is unchanged.</summary>
+    internal static JsonObject Between(JsonObject before, JsonObject after)
     {
         var patch = new JsonObject();
         foreach (var (name, _) in before)
@@ -60,12 +57,12 @@ internal static class MergePatch
         return patch;
     }
 
-    private static JsonObject Object<T>(T value, JsonTypeInfo<T> type) =>
+    internal static JsonObject Object<T>(T value, JsonTypeInfo<T> type) =>
         JsonSerializer.SerializeToNode(value, type) as JsonObject
         ?? throw new ArgumentException(
             $"A row is a JSON object, and {typeof(T).Name} is written as something else.",
             nameof(value)
         );
 
-    private static byte[] Bytes(JsonObject patch) => System.Text.Encoding.UTF8.GetBytes(patch.ToJsonString());
+    internal static byte[] Bytes(JsonObject patch) => System.Text.Encoding.UTF8.GetBytes(patch.ToJsonString());
 }

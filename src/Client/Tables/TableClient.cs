@@ -159,7 +159,7 @@ public class TableClient
     ) => _rows.DeleteAsync(key, options, cancellation);
 
     /// <summary>Removes all rows with a key prefix, in one transaction.</summary>
-    /// <param name="prefix">The key prefix; empty for all rows.</param>
+    /// <param name="prefix">The key prefix; empty for all rows, unless the client has <c>RejectEmptyPrefix</c>.</param>
     /// <param name="options">The durability and the fences.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeletePrefixAsync(
@@ -167,6 +167,14 @@ public class TableClient
         WriteOptions? options = null,
         CancellationToken cancellation = default
     ) => _rows.DeletePrefixAsync(prefix, options, cancellation);
+
+    /// <summary>Deletes every row of the table, in one transaction.</summary>
+    /// <param name="options">The durability and the fences.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual Task<DeleteResult> DeleteAllAsync(
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.DeleteAllAsync(options, cancellation);
 
     /// <summary>Lists rows by key or by an index, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select.</param>

@@ -102,10 +102,11 @@ public class TableClient<T>
     /// </summary>
     /// <remarks>
     /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
-    /// keep what others have added to it since the read.
+    /// keep what others have added to it since the read. A null in a dictionary is stored by compare-and-swap, which a
+    /// table without a leader rejects.
     /// </remarks>
     /// <param name="read">The row, as it was read.</param>
-    /// <param name="changed">The new value.</param>
+    /// <param name="changed">The new value: a copy, or the row's own object after changes in place.</param>
     /// <param name="options">
     /// The durability and the precondition. Use <see cref="Precondition.AtRevision"/> with the row's revision to
     /// require that it has not changed since the read.
@@ -129,10 +130,18 @@ public class TableClient<T>
     )
     {
         ArgumentNullException.ThrowIfNull(read);
-        // If the caller mutated the object that was read, its original value is unknown, so all columns are sent.
-        return ReferenceEquals(read.Value, changed)
+        var baseline = read.Baseline.Value is { } known && known.IsOf(read.Value) ? known : null;
+
+        // The original value is unknown if the caller has made the row and then changed it, so all columns are sent.
+        return baseline is null && ReferenceEquals(read.Value, changed)
             ? PatchAsync(read.Key, changed, options, cancellation)
-            : Rows.PatchAsync(read.Key, MergePatch.Between(read.Value, changed, _type), options, cancellation);
+            : new TypedPatch<T>(Rows, _type).SendAsync(
+                read,
+                baseline,
+                changed,
+                options ?? WriteOptions.Default,
+                cancellation
+            );
     }
 
     /// <summary>

@@ -19,6 +19,7 @@ public sealed class TestCluster : IAsyncDisposable
 
     private readonly TimeSpan _timeout;
     private readonly DirectoryInfo _folder;
+    private readonly RaftClusterOptions _clientOptions;
     private bool _isDisposed;
 
     private TestCluster(int nodes, TestClusterOptions options, NodeCommand command)
@@ -33,6 +34,11 @@ public sealed class TestCluster : IAsyncDisposable
             .ToList();
         var members = string.Join(',', addresses.Select(address => $"{address.Id}={address.Http}/{address.Peer}"));
         _timeout = options.Timeout;
+        Endpoints = [.. addresses.Select(address => new Uri(address.Http))];
+
+        // The client reads the token's file, and must fail before there is a folder to remove.
+        _clientOptions = new() { Endpoints = [.. Endpoints], TokenFile = AdminTokenFileOf(options.Arguments) };
+        Client = CreateClient();
         _folder = Directory.CreateTempSubdirectory("raftcluster-");
         Nodes = addresses.ConvertAll(address => new TestClusterNode(
             this,
@@ -55,9 +61,7 @@ public sealed class TestCluster : IAsyncDisposable
                 .. options.Arguments,
             ]
         ));
-        Endpoints = [.. Nodes.Select(node => node.Endpoint)];
         ConnectionString = $"Endpoints={string.Join(',', addresses.Select(address => address.Http))}";
-        Client = CreateClient();
     }
 
     /// <summary>The nodes, also those that are down.</summary>
@@ -69,7 +73,7 @@ public sealed class TestCluster : IAsyncDisposable
     /// <summary>The connection string, for a service's <c>ConnectionStrings:raft</c>.</summary>
     public string ConnectionString { get; }
 
-    /// <summary>A client that is disposed of with the cluster.</summary>
+    /// <summary>A client that is disposed of with the cluster. It has the token of <c>--admin-token-file</c>.</summary>
     public RaftClusterClient Client { get; }
 
     /// <summary>Starts an empty cluster, and returns when all its nodes are ready.</summary>
@@ -116,7 +120,7 @@ public sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Makes another client, with a session of its own. Its caller disposes of it.</summary>
-    public RaftClusterClient CreateClient() => new([.. Endpoints]);
+    public RaftClusterClient CreateClient() => new(_clientOptions);
 
     /// <summary>Waits until a running node leads, and returns it.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
@@ -186,6 +190,12 @@ public sealed class TestCluster : IAsyncDisposable
 
     private bool HasMajority => Nodes.Count(node => node.IsRunning) > Nodes.Count / 2;
 
+    private static string? AdminTokenFileOf(IReadOnlyList<string> arguments) =>
+        arguments
+            .SelectMany(static word => word.StartsWith("--", StringComparison.Ordinal) ? word.Split('=', 2) : [word])
+            .SkipWhile(static word => word != "--admin-token-file")
+            .ElementAtOrDefault(1);
+
     private async Task StartNodesAsync(CancellationToken cancellationToken)
     {
         foreach (var node in Nodes)
@@ -228,7 +238,7 @@ public sealed class TestCluster : IAsyncDisposable
                     return node;
                 }
             }
-            catch (RaftClusterException)
+            catch (RaftClusterException failed) when (failed.Code is not "unauthenticated")
             {
                 // The node is not responding yet.
             }

@@ -61,7 +61,11 @@ public sealed class SlipTests : IAsyncLifetime
 
         var (code, _, error) = await RunAsync(line);
 
-        Assert.Equal((ExitCodes.Ok, said is null), (code, error.Length == 0));
+        // This node requires no token, which is a warning of its own.
+        var warnings = error
+            .Split('\n')
+            .Where(one => one.Length > 0 && !one.Contains("requires no token", StringComparison.Ordinal));
+        Assert.Equal((ExitCodes.Ok, said is null), (code, !warnings.Any()));
         Assert.Contains(said ?? "", error, StringComparison.Ordinal);
     }
 

@@ -87,15 +87,13 @@ public sealed class BlockingCallTests : NodeTests
         var options = ClientOptions with
         {
             Endpoints = [Url],
-            TokenProvider = _ =>
+            Time = new WatchedTime(() =>
             {
                 if (Volatile.Read(ref isProbing))
                 {
                     probed.TrySetResult(BlockingCalls.IsEnabled && !Thread.CurrentThread.IsThreadPoolThread);
                 }
-
-                return default;
-            },
+            }),
         };
         using var transport = new Transport(options);
         var monitor = new NodeMonitor(options, transport.Http, transport);
@@ -160,4 +158,13 @@ public sealed class BlockingCallTests : NodeTests
             Assert.True(task.IsCompleted);
             return task;
         });
+
+    private sealed class WatchedTime(Action onNewTimer) : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            onNewTimer();
+            return base.CreateTimer(callback, state, dueTime, period);
+        }
+    }
 }

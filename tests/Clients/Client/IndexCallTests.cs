@@ -23,6 +23,21 @@ public sealed class IndexCallTests : IDisposable
         Assert.Equal([5L, 9L], seen);
     }
 
+    [Theory]
+    [InlineData("ready", "a", false, "GET")]
+    [InlineData("building", "a", false, "GET GET")]
+    [InlineData("failed", "a", false, "GET PUT")]
+    [InlineData("ready", "b", false, "GET PUT")]
+    [InlineData("ready", "a", true, "GET PUT")]
+    public async Task Ensure_only_reads_an_index_that_fits(string state, string column, bool isUnique, string verbs)
+    {
+        using var client = _script.Json(200, Index(state, 5)).Json(200, Index("ready", 9)).Client(_time);
+
+        await client.Table("t").Indexes.EnsureAsync("i", new(column) { Unique = isUnique }, Cancellation);
+
+        Assert.Equal(verbs, string.Join(' ', _script.Requests.Select(asked => asked.Method)));
+    }
+
     [Fact]
     public async Task Unique_violation_settles_an_attempt_that_was_lost()
     {

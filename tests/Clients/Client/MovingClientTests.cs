@@ -144,6 +144,23 @@ public sealed class MovingClientTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Web_service_of_the_manual_lets_a_user_in_whose_last_site_is_down()
+    {
+        await using var inEu = await ServeAsync(_atEu);
+        await using var inUs = await ServeAsync(_atUs);
+        using var browser = new HttpClient();
+        using var written = await browser.PutAsync(new Uri($"{inEu.Urls.Single()}/orders/7"), null, Cancellation);
+
+        using var first = await browser.GetAsync(new Uri($"{inUs.Urls.Single()}/late"), Cancellation);
+        using var second = await browser.GetAsync(new Uri($"{inUs.Urls.Single()}/orders/7"), Cancellation);
+
+        Assert.Equal(
+            (HttpStatusCode.ServiceUnavailable, HttpStatusCode.NotFound),
+            (first.StatusCode, second.StatusCode)
+        );
+    }
+
+    [Fact]
     public async Task Raftctl_keeps_its_session_in_a_file_and_overwrites_no_other()
     {
         using var folder = new TemporaryFolder();
@@ -175,6 +192,15 @@ public sealed class MovingClientTests : IAsyncLifetime
         builder.WebHost.UseUrls("http://127.0.0.1:0");
         var app = builder.Build();
         SessionExamples.Serve(app, client);
+        app.MapGet(
+            "/late",
+            async context =>
+            {
+                // This read changes the token before the page fails.
+                await client.GetAsync("a", new() { Session = context.Features.Get<ClientSession>() }, Cancellation);
+                throw new RaftClusterException(new Problem { Code = "not-caught-up" }, endpoint: null);
+            }
+        );
         await app.StartAsync(Cancellation);
         return app;
     }

@@ -48,6 +48,47 @@ public sealed class SessionTests : IDisposable
             new RaftCluster.Node.Core.Consistency.SessionToken(ClusterId: 7, Epoch: 1, revision).ToString();
     }
 
+    // "b3 a5" is a session at revision 3 of the site b, which has seen revision 5 of the site a.
+    [Theory]
+    [InlineData("a5", "a6", "a6")]
+    [InlineData("a5", "a4", "a5")]
+    [InlineData("a5", "b3 a5", "b3 a5")]
+    [InlineData("b3 a5", "b3 a6", "b3 a6")]
+    [InlineData("b3 a5", "b4 a6", "b4 a6")]
+    [InlineData("b3 a5", "b4 a4", "b4 a5")]
+    [InlineData("b3 a5", "a4", "a5 b3")]
+    public async Task Cookies_session_keeps_the_newest_of_each_site_after_a_rejection(
+        string cookie,
+        string told,
+        string kept
+    )
+    {
+        using var client = _script
+            .Problem(
+                412,
+                "precondition-failed",
+                "not-applied",
+                false,
+                ("Raft-Session", Of(told)),
+                ("Raft-Revision", told[1..2])
+            )
+            .Client(_time);
+        var session = new ClientSession(Of(cookie));
+
+        await client.Table("t").PutAsync("a", "{}"u8.ToArray(), new() { Session = session }, Cancellation);
+
+        Assert.Equal(Of(kept), session.Token);
+
+        static string Of(string sites) =>
+            string.Concat(
+                from site in sites.Split(' ')
+                select new RaftCluster.Node.Core.Consistency.SessionToken(site[0], Epoch: 1, site[1] - '0')
+                {
+                    Site = new(site[0], site[0], site[1] - '0', Time: 1),
+                }
+            );
+    }
+
     [Fact]
     public async Task An_answer_from_further_back_does_not_take_the_token_back()
     {

@@ -27,6 +27,20 @@ public sealed class ShopTests : NodeTests
     }
 
     [Fact]
+    public async Task Order_is_paid_once_and_loses_its_reminder()
+    {
+        FinishUpgrade();
+        await using var builder = BuildIndexes();
+        var (_, orders) = await TableExamples.StartAsync(Client);
+        await TableExamples.SignUpAsync(Client, "ada", "a@example.com", _noon);
+        await PutAsync("reminders/ada/1", "");
+
+        Assert.True(await TableExamples.PayAsync(Client, orders, "ada/1"));
+        Assert.False(await TableExamples.PayAsync(Client, orders, "ada/1"));
+        Assert.Equal(0, await Client.CountAsync(new(), cancellation: Cancellation));
+    }
+
+    [Fact]
     public async Task Orders_come_by_time_in_pages_whatever_their_offsets()
     {
         FinishUpgrade();

@@ -109,6 +109,7 @@ internal static class TokenCommand
                     );
                     // Warn if --on names a table that does not exist.
                     await ScopeAdvice.OfLimitsAsync(context, client, scopes ?? []);
+                    await ScopeAdvice.OfOpenClusterAsync(context, client);
                     return ExitCodes.Ok;
                 }
             )

@@ -267,7 +267,7 @@ internal sealed class BackupSave
             );
         }
 
-        return
+        List<MemberInfo> members =
         [
             .. status
                 .Members.Where(member =>
@@ -278,6 +278,19 @@ internal sealed class BackupSave
                 .OrderBy(member => RankOf(member, status.Leader?.Id))
                 .ThenBy(member => member.Lag ?? 0)
                 .ThenBy(member => member.Id, StringComparer.Ordinal),
+        ];
+
+        // Behind a mapped port or a tunnel, only the endpoint leads to its node.
+        return
+        [
+            .. members,
+            .. from member in members
+            join view in views on member.Id equals view.Status?.Node
+            where view.Url != member.Url
+            select member with
+            {
+                Url = view.Url,
+            },
         ];
     }
 

@@ -163,7 +163,7 @@ internal static class RowCommand
                     var options = quorum.ApplyTo(write.From(context), context.Parsed);
                     var result = await Rows(context, client, table)
                         .PatchAsync(name, json, options, context.Cancellation);
-                    return await WriteReport.PutAsync(context, name, options, result);
+                    return await WriteReport.PutAsync(context, name, options, result, isPatch: true);
                 }
             )
         );

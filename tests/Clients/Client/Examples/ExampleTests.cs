@@ -12,6 +12,7 @@ public sealed partial class ExampleTests
         "README.md",
         "src/Client/README.md",
         "docs/develop/dotnet.md",
+        "docs/develop/servers.md",
         "docs/develop/sessions.md",
         "src/Integrations/Caching/README.md",
         "src/Integrations/Configuration/README.md",

@@ -33,6 +33,7 @@ internal static class SessionExamples
                 catch (RaftClusterException late) when (late.Code == "not-caught-up")
                 {
                     // Her last site may be down. Her next request starts a new session.
+                    session = new ClientSession();
                     context.Response.Cookies.Delete("raft");
                     context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
                 }

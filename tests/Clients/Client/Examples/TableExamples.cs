@@ -42,6 +42,20 @@ internal static class TableExamples
         #endregion
     }
 
+    internal static async Task<bool> PayAsync(RaftClusterClient client, TableClient<Order> orders, string key)
+    {
+        #region tablepay
+        await client.Tables.AddColumnAsync("orders", new Column("paid", ColumnType.Boolean).WithDefault("false"));
+        var payment = await client.Transaction()
+            .If(orders[key].Column("paid", Comparison.Equal, false))
+            .If(orders[key].Column("total", Comparison.LessOrEqual, 100))
+            .Then(orders[key].Patch("""{"paid":true}"""u8.ToArray()))
+            .Then(RowAddress.Kv($"reminders/{key}").Delete())
+            .CommitAsync();
+        return payment.Succeeded; // False if a condition does not hold. Nothing has changed then.
+        #endregion
+    }
+
     internal static async Task<(RangePage<Order>, long)> NewestAsync(
         TableClient<Order> orders, string id, DateTimeOffset since, string? after)
     {

@@ -1,0 +1,29 @@
+namespace RaftCluster.Client;
+
+/// <summary>
+/// The JSON that a typed row was read from. A patch can't compare with the row's object: the caller may have changed
+/// that in place, or through a list that a <c>with</c> expression shares.
+/// </summary>
+internal sealed class RowBaseline<T>(T value, ReadOnlyMemory<byte> json)
+{
+    private readonly ReadOnlyMemory<byte> _read = json;
+    private volatile byte[]? _patched;
+
+    internal ReadOnlyMemory<byte> Json => _patched is { } patched ? patched : _read;
+
+    /// <summary>False once the caller has put another value into the row, to compare with that.</summary>
+    internal bool IsOf(T other) =>
+        typeof(T).IsValueType ? EqualityComparer<T>.Default.Equals(value, other) : ReferenceEquals(value, other);
+
+    /// <summary>Records stored changes, so that a later patch neither repeats them nor misses their undo.</summary>
+    internal void Advance(byte[] patched) => _patched = patched;
+}
+
+/// <summary>A member that does not count for its record's equality.</summary>
+internal readonly record struct Uncompared<T>(T? Value)
+    where T : class
+{
+    public bool Equals(Uncompared<T> other) => true;
+
+    public override int GetHashCode() => 0;
+}

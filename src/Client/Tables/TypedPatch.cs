@@ -1,0 +1,112 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftCluster.Client;
+
+/// <summary>Stores the changes that a caller has made to a typed row since it was read.</summary>
+internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
+{
+    internal async Task<PutResult> SendAsync(
+        Row<T> read,
+        RowBaseline<T>? baseline,
+        T changed,
+        WriteOptions options,
+        CancellationToken cancellation
+    )
+    {
+        var (held, after) = (MergePatch.Object(read.Value, type), MergePatch.Object(changed, type));
+        var stored = baseline is null ? held : Parse(baseline.Json);
+        var before = baseline is null ? held : AsTyped(stored);
+        var wanted = RowOverlay.Apply(stored, before, after);
+        var patch = MergePatch.Between(stored, wanted);
+
+        var result = LosesNull(patch, wanted)
+            ? await ReplaceAsync(read.Key, before, after, options, cancellation)
+            : null;
+        result ??= await rows.PatchAsync(read.Key, MergePatch.Bytes(patch), options, cancellation);
+        if (baseline is not null && result is PutResult.Written or PutResult.Accepted)
+        {
+            // Only the columns that the row's own object shares with the stored value move on.
+            baseline.Advance(MergePatch.Bytes(RowOverlay.Apply(stored, Shared(before), Shared(after))));
+        }
+
+        return result;
+
+        JsonObject Shared(JsonObject columns) =>
+            new(
+                columns
+                    .Where(column => JsonNode.DeepEquals(held[column.Key], after[column.Key]))
+                    .Select(static column => KeyValuePair.Create(column.Key, column.Value?.DeepClone()))
+            );
+    }
+
+    private static JsonObject Parse(ReadOnlyMemory<byte> json) => JsonNode.Parse(json.Span)!.AsObject();
+
+    /// <summary>Removes the members that a patch sets to null, as a node does. Returns how many there were.</summary>
+    private static int RemoveNulls(JsonNode? patch, JsonNode? value) =>
+        (patch, value) is (JsonObject changes, JsonObject members)
+            ? changes.Sum(change =>
+                change.Value is null && members.Remove(change.Key) ? 1 : RemoveNulls(change.Value, members[change.Key])
+            )
+            : 0;
+
+    private JsonObject AsTyped(JsonObject row) => MergePatch.Object(row.Deserialize(type)!, type);
+
+    /// <summary>
+    /// A merge patch can't store a null inside a column. That matters if the type reads a missing member as something
+    /// else, as a dictionary does.
+    /// </summary>
+    private bool LosesNull(JsonObject patch, JsonObject wanted)
+    {
+        var patched = wanted.DeepClone().AsObject();
+        if (patch.Sum(column => RemoveNulls(column.Value, patched[column.Key])) == 0)
+        {
+            return false;
+        }
+
+        try
+        {
+            var (found, expected) = (AsTyped(patched), AsTyped(wanted));
+            return !patch.All(column => JsonNode.DeepEquals(found[column.Key], expected[column.Key]));
+        }
+        catch (JsonException)
+        {
+            // The type requires the member.
+            return true;
+        }
+    }
+
+    /// <summary>Applies the change to the current row by compare-and-swap. Returns null if the row is gone.</summary>
+    private async Task<PutResult?> ReplaceAsync(
+        string key,
+        JsonObject before,
+        JsonObject after,
+        WriteOptions options,
+        CancellationToken cancellation
+    )
+    {
+        var isUnconditional = options.When == Precondition.None || options.When == Precondition.Exists;
+
+        // A caller's idempotency key stands for one request, so a lost race is final then.
+        var mayRetry = isUnconditional && !options.Idempotency.IsGiven;
+        while ((await rows.GetAsync(key, RowUpdate.ReadBefore(options), cancellation)).Row is { } current)
+        {
+            var write = options with
+            {
+                When = isUnconditional ? Precondition.AtRevision(current.Revision) : options.When,
+                ThrowOnRefusal = mayRetry ? false : options.ThrowOnRefusal,
+                Durability = options.Durability is Durability.Leader ? Durability.Quorum : options.Durability,
+                Lease = options.TimeToLive is null ? current.Lease : null,
+            };
+            var row = MergePatch.Bytes(RowOverlay.Apply(Parse(current.Value), before, after));
+            var result = await rows.PutAsync(key, row, write, cancellation);
+            if (!mayRetry || result is not PutResult.Refused)
+            {
+                return result;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,70 @@
+using RaftCluster.Client;
+using RaftCluster.Tests.Cli;
+
+namespace RaftCluster.Tests.Integrations;
+
+/// <summary>The client and <c>raftctl</c> name a beginner's mistakes.</summary>
+public sealed class MistakeTests : NodeTests
+{
+    [Fact]
+    public async Task Empty_prefix_is_rejected_on_request_and_DeleteAll_deletes()
+    {
+        using var careful = new RaftClusterClient(ClientOptions with { RejectEmptyPrefix = true });
+        await PutAsync("a", "v");
+
+        await Assert.ThrowsAsync<ArgumentException>(() => careful.DeletePrefixAsync("", null, Cancellation));
+        Assert.Equal(1, await Client.CountAsync(new(), null, Cancellation));
+        await careful.DeleteAllAsync(null, Cancellation);
+        Assert.Equal(0, await Client.CountAsync(new(), null, Cancellation));
+    }
+
+    [Fact]
+    public async Task Feed_names_only_a_table_that_does_not_exist()
+    {
+        await Client.Tables.DefineAsync("products", new TableDefinition(), cancellation: Cancellation);
+        List<string> absent = [];
+
+        foreach (var table in (string[])["products", "prodcts", "kv"])
+        {
+            var query = new FeedQuery
+            {
+                Table = table,
+                From = 0,
+                WithProgress = true,
+                OnAbsentTable = absent.Add,
+            };
+            await Client.Follow(query).FirstAsync(Cancellation);
+        }
+
+        Assert.Equal(["prodcts"], absent);
+    }
+
+    [Fact]
+    public async Task Https_for_a_plain_port_names_the_cause()
+    {
+        var secure = new Uri($"https://{Url.Authority}");
+        using var client = new RaftClusterClient(ClientOptions with { ConnectTimeout = Hour });
+
+        var failed = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.GetHealthAsync(secure, Hour, Cancellation)
+        );
+
+        Assert.Contains("speaks no TLS", failed.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("watch products", "--table products")]
+    [InlineData("row list t --sort name", "'--index'")]
+    [InlineData("token create app --role read", "requires no token")]
+    [InlineData("row patch t k {}", "patched")]
+    public async Task Raftctl_says_the_fitting_word(string command, string expected)
+    {
+        await Client.Tables.DefineAsync("t", new TableDefinition(), cancellation: Cancellation);
+        await Client.Table("t").PutAsync("k", "{}"u8.ToArray(), cancellation: Cancellation);
+        var prompt = new Prompt { Endpoints = Url.ToString(), IsInteractive = true };
+
+        await prompt.RunAsync(command.Split(' '));
+
+        Assert.Contains(expected, prompt.Out + prompt.Error, StringComparison.Ordinal);
+    }
+}
