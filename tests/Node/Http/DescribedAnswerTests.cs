@@ -71,6 +71,7 @@ public sealed class DescribedAnswerTests
         await node.SendAsync("PUT", "/v1/tables/long", "{}");
         await node.SendAsync("PUT", "/v1/tables/long/rows/r", $$"""{"a":"{{new string('a', 300_000)}}"}""");
         await CheckAsync(node, new("200", "GET", "/v1/tables/long/rows?where=a:ne:1"));
+        await CheckAsync(node, new("200", "GET", "/v1/tables/long/rows?count=true"));
         await CheckOpenRequestsAsync();
         await CheckTroubleAsync();
         await CheckSubscriptionsAsync();
