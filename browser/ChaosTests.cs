@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
 using RaftCluster.Tests.Deploy;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.EndToEnd.Monitoring;
 
 namespace RaftCluster.Browser;
