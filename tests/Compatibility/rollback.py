@@ -4,6 +4,7 @@ A site begins with the older node. Today's node, held at that state version, the
 there. Two rounds of requests follow. All this runs twice: once the older node serves the first round, and once
 today's serves both. The effects must be equal, apart from new members. A second site always runs today's node.
 """
+
 from __future__ import annotations
 
 import json
@@ -34,7 +35,8 @@ def agrees(expected: Any, actual: Any) -> bool:
     if isinstance(expected, dict) and isinstance(actual, dict):
         # A response may gain members, but a row may not.
         return expected.get("value") == actual.get("value") and all(
-            name in expected and agrees(expected[name], actual[name]) for name in actual.keys() - CHANGING)
+            name in expected and agrees(expected[name], actual[name]) for name in actual.keys() - CHANGING
+        )
     if isinstance(expected, list) and isinstance(actual, list):
         return len(expected) == len(actual) and all(map(agrees, expected, actual))
     return bool(expected == actual)
@@ -43,6 +45,7 @@ def agrees(expected: Any, actual: Any) -> bool:
 def effects(programs: Programs, folder: Path, older: Path, first_round: Path) -> dict[str, list[Any]]:
     """Returns the effects of both rounds, by feature."""
     with receiving(), Cluster(programs, folder) as cluster:
+
         def start(site: str, program: Path, *options: str) -> None:
             if process := cluster.processes.get(site):
                 process.terminate()
@@ -55,13 +58,30 @@ def effects(programs: Programs, folder: Path, older: Path, first_round: Path) ->
         write_site_tokens(folder, {})
         start("eu", older)
         start("us", programs.node)
-        write_site_tokens(folder, {site: do("PUT", f"tokens/{site}", {"role": "site"}, port)["token"]
-                                   for site, port in (("eu", US), ("us", EU))})
+        write_site_tokens(
+            folder,
+            {
+                site: do("PUT", f"tokens/{site}", {"role": "site"}, port)["token"]
+                for site, port in (("eu", US), ("us", EU))
+            },
+        )
         version = get(EU, "/v1/cluster")["stateVersion"]
         start("eu", programs.node, "--state-version", str(version))
-        wait("linked sites", lambda: cluster.raftctl(
-            "site", "add", "us", f"http://127.0.0.1:{US}", "--endpoints", f"http://127.0.0.1:{EU}",
-            "--token-file", cluster.token_file, "--their-token-file", cluster.token_file))
+        wait(
+            "linked sites",
+            lambda: cluster.raftctl(
+                "site",
+                "add",
+                "us",
+                f"http://127.0.0.1:{US}",
+                "--endpoints",
+                f"http://127.0.0.1:{EU}",
+                "--token-file",
+                cluster.token_file,
+                "--their-token-file",
+                cluster.token_file,
+            ),
+        )
         probes = dict(store_features())
 
         found: dict[str, list[Any]] = {name: [] for name in probes}

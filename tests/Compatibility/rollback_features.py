@@ -3,6 +3,7 @@
 A feature stores something under a name, and returns a probe. The probe uses what was stored, with a new key and by
 requests that every release from 0.4.0 on knows, and returns the effects.
 """
+
 from __future__ import annotations
 
 import base64
@@ -17,7 +18,7 @@ from features import Receiver
 Probe = Callable[[str], Any]
 EU, US = PORTS[0][0], PORTS[1][0]
 # Two Mersenne primes make an RSA key without a library.
-P, Q, EXPONENT = 2 ** 1279 - 1, 2 ** 2203 - 1, 65537
+P, Q, EXPONENT = 2**1279 - 1, 2**2203 - 1, 65537
 KEY_BYTES = ((P * Q).bit_length() + 7) // 8
 SHA256_PREFIX = bytes.fromhex("3031300d060960864801650304020105000420")
 
@@ -83,8 +84,12 @@ def queue(table: dict[str, Any], settings: dict[str, Any], name: str) -> Probe:
 def webhook(settings: dict[str, Any], name: str) -> Probe:
     def probe(key: str) -> Any:
         do("PUT", f"tables/{name}/rows/{key}", {"round": key})
-        headers, body = wait("a push", lambda: next((
-            push[1:] for push in Receiver.pushes if push[0] == f"/{name}" and f'"{key}"'.encode() in push[2]), None))
+        headers, body = wait(
+            "a push",
+            lambda: next(
+                (push[1:] for push in Receiver.pushes if push[0] == f"/{name}" and f'"{key}"'.encode() in push[2]), None
+            ),
+        )
         return [headers["X-Shop"], headers["Content-Type"], {"value": json.loads(body).get("after")}]
 
     do("PUT", f"tables/{name}", {})
@@ -97,8 +102,12 @@ def owners(name: str) -> Probe:
     tokens = [do("PUT", f"tokens/{name}:{user}", {"role": "read"})["token"] for user in ("owner", "other")]
     do("PUT", f"subscriptions/{name}-own", {"prefix": name}, token=tokens[0])
     do("PUT", f"subscriptions/{name}-given", {"prefix": name, "owner": f"{name}:owner"})
-    return lambda _: [send("POST", f"subscriptions/{name}-{kind}/{use}", token=token)[0]
-                      for kind in ("own", "given") for use in ("take", "resume") for token in tokens]
+    return lambda _: [
+        send("POST", f"subscriptions/{name}-{kind}/{use}", token=token)[0]
+        for kind in ("own", "given")
+        for use in ("take", "resume")
+        for token in tokens
+    ]
 
 
 def table(settings: dict[str, Any], changes: list[tuple[str, str, Any]], name: str) -> Probe:
@@ -120,8 +129,10 @@ def table(settings: dict[str, Any], changes: list[tuple[str, str, Any]], name: s
 
 def rights(name: str, token: str) -> Probe:
     do("GET", "whoami", token=token)
-    return lambda key: [send("POST", "leases", {"ttl": "1h"}, token=token)[0], *(
-        send("PUT", f"kv/{name}/{user}/{key}", 1, token=token)[0] for user in ("ada", "ben", "7"))]
+    return lambda key: [
+        send("POST", "leases", {"ttl": "1h"}, token=token)[0],
+        *(send("PUT", f"kv/{name}/{user}/{key}", 1, token=token)[0] for user in ("ada", "ben", "7")),
+    ]
 
 
 def access_token(name: str) -> Probe:
@@ -136,7 +147,7 @@ def issuer(settings: dict[str, Any], rule: dict[str, Any], name: str) -> Probe:
     key = {"kty": "RSA", "n": text((P * Q).to_bytes(KEY_BYTES, "big")), "e": "AQAB"}
     rules = [{"role": "write", "on": [f"kv/{name}/{{sub}}/", f"kv/{name}/{{/team}}/"], **rule}]
     do("PUT", f"issuers/{name}", {"issuer": name, "audience": "a", "keys": {"keys": [key]}, "rules": rules, **settings})
-    claims = {"iss": name, "aud": "a", "sub": "ada", "team": 7, "scope": "read write", "exp": 2 ** 32}
+    claims = {"iss": name, "aud": "a", "sub": "ada", "team": 7, "scope": "read write", "exp": 2**32}
     signed = ".".join(text(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims))
     padded = b"\1" + (b"\0" + SHA256_PREFIX + hashlib.sha256(signed.encode()).digest()).rjust(KEY_BYTES - 2, b"\xff")
     signature = pow(int.from_bytes(padded, "big"), pow(EXPONENT, -1, (P - 1) * (Q - 1)), P * Q)
@@ -145,9 +156,12 @@ def issuer(settings: dict[str, Any], rule: dict[str, Any], name: str) -> Probe:
 
 def lock(name: str) -> Probe:
     grant = do("PUT", f"locks/{name}?owner=a&ttl=1h&guard={name}/")
-    return lambda key: [send("PUT", f"locks/{name}?owner=a"), send("PUT", f"locks/{name}?owner=b"),
-                        send("PUT", f"kv/{name}/{key}", 1),
-                        send("PUT", f"kv/{name}/{key}?fence={name};{grant['fence']}", 1)]
+    return lambda key: [
+        send("PUT", f"locks/{name}?owner=a"),
+        send("PUT", f"locks/{name}?owner=b"),
+        send("PUT", f"kv/{name}/{key}", 1),
+        send("PUT", f"kv/{name}/{key}?fence={name};{grant['fence']}", 1),
+    ]
 
 
 def outcome(operation: dict[str, Any], name: str) -> Probe:
@@ -165,15 +179,34 @@ def device(name: str) -> Probe:
 
 
 TYPED = {"columns": [column("a", "any", nullable=True), column("s", "string")]}
-FILTERS = ["a:eq:1", "a:ge:1.0e0", "a:lt:1e999", 'a:eq:"1"', 'a:eq: "x"', "a:eq: 1", "a:eq:null", "a:ne:true",
-           'a:eq:{"b":1}', "a:eq:[1]", "a.b:eq:1", "a.b:eq:null", "s:eq:null", "s:ne:null", 's:eq: "x"', "s:gt:o"]
+FILTERS = [
+    "a:eq:1",
+    "a:ge:1.0e0",
+    "a:lt:1e999",
+    'a:eq:"1"',
+    'a:eq: "x"',
+    "a:eq: 1",
+    "a:eq:null",
+    "a:ne:true",
+    'a:eq:{"b":1}',
+    "a:eq:[1]",
+    "a.b:eq:1",
+    "a.b:eq:null",
+    "s:eq:null",
+    "s:ne:null",
+    's:eq: "x"',
+    "s:gt:o",
+]
 SITES = {"sites": ["eu", "us"]}
 MERGED = {"conflicts": "merge", "columns": [column("a", "any"), column("n", "number", default=0, merge="sum")]}
 ADD = ("PUT", "/columns/b", {"type": "boolean", "default": False})
 DROP = ("DELETE", "/columns/n", None)
 FEATURES: dict[str, Callable[[str], Probe]] = {
-    **{f"the filter {where} {kind}": partial(queue, definition, {"where": [where]})
-       for where in FILTERS for kind, definition in (("with columns", TYPED), ("without columns", {}))},
+    **{
+        f"the filter {where} {kind}": partial(queue, definition, {"where": [where]})
+        for where in FILTERS
+        for kind, definition in (("with columns", TYPED), ("without columns", {}))
+    },
     "changed columns": partial(queue, {}, {"changed": ["a"], "by": "s", "on": ["update"], "hold": "1d 12h"}),
     "changed columns with dots": partial(queue, {}, {"changed": ["a.b"], "by": "a.b"}),
     "a webhook": partial(webhook, {"format": "cloudevents"}),
@@ -183,18 +216,21 @@ FEATURES: dict[str, Callable[[str], Probe]] = {
     "an added column": partial(table, {}, [ADD]),
     "a narrowed column": partial(table, {}, [("PUT", "/columns/a", {"type": "number"})]),
     "an erased column": partial(table, {}, [DROP, ("PUT", "/columns/n", {"type": "number", "default": 5})]),
-    "a changed default, dropped": partial(table, {}, [
-        ADD, ("PUT", "/columns/b", {"type": "boolean", "default": True}), ("DELETE", "/columns/b", None)]),
-    "a column of times": partial(table, {}, [
-        ("DELETE", "/rows/early", None), ("PUT", "/columns/a", {"type": "string", "format": "date-time"})]),
+    "a changed default, dropped": partial(
+        table, {}, [ADD, ("PUT", "/columns/b", {"type": "boolean", "default": True}), ("DELETE", "/columns/b", None)]
+    ),
+    "a column of times": partial(
+        table, {}, [("DELETE", "/rows/early", None), ("PUT", "/columns/a", {"type": "string", "format": "date-time"})]
+    ),
     "a unique index": partial(table, {}, [("PUT", "/indexes/n", {"columns": ["n"], "unique": True})]),
     "a moved expiry": partial(table, {}, [("PATCH", "/rows/early?ttl=1h", None)]),
     "a quota": partial(table, {"maxRows": 3}, []),
     "a table without a leader": partial(table, {"leaderless": {"w": "all", "ttl": "30d"}}, [ADD, DROP]),
     "a placed table": partial(table, {"leaderless": {"n": 1, "partitions": 16}, **MERGED}, [ADD]),
     "a shared table": partial(table, {**SITES, **MERGED}, [ADD]),
-    "an ended sharing": partial(table, SITES, [
-        ("PUT", "", {"sites": [], "columns": [column("a", "any", nullable=True)]})]),
+    "an ended sharing": partial(
+        table, SITES, [("PUT", "", {"sites": [], "columns": [column("a", "any", nullable=True)]})]
+    ),
     "a token": access_token,
     "an issuer": partial(issuer, {"limits": {"requests": 2000.0}, "deny": ["ben"]}, {"when": {"/team": 7}}),
     "other audiences": partial(issuer, {"audience": "b", "otherAudiences": ["a"]}, {}),
