@@ -14,30 +14,34 @@ internal static class UserJson
     /// <summary>
     /// Parses a value. Returns null for invalid JSON or invalid Unicode, so that no later step can fail on it.
     /// </summary>
-    public static JsonDocument? TryParse(ReadOnlyMemory<byte> json)
+    public static JsonDocument? TryParse(ReadOnlyMemory<byte> json) =>
+        IsValid(json.Span) ? JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = MaximumDepth }) : null;
+
+    /// <summary>Whether the bytes are one JSON value, with only valid Unicode in it.</summary>
+    public static bool IsValid(ReadOnlySpan<byte> json)
     {
-        if (!Utf8.IsValid(json.Span))
+        if (!Utf8.IsValid(json))
         {
-            return null;
+            return false;
         }
 
         try
         {
             // JsonDocument accepts an unpaired surrogate and throws only when that string is read, so check all first.
-            var reader = new Utf8JsonReader(json.Span, new JsonReaderOptions { MaxDepth = MaximumDepth });
+            var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaximumDepth });
             while (reader.Read())
             {
                 if (reader.ValueIsEscaped && !HasPairedSurrogates(reader.ValueSpan))
                 {
-                    return null;
+                    return false;
                 }
             }
 
-            return JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = MaximumDepth });
+            return true;
         }
         catch (JsonException)
         {
-            return null;
+            return false;
         }
     }
 

@@ -1,7 +1,9 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
@@ -59,6 +61,27 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
 
     /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
     public bool IsResolution => Versions.Newest is { Stamp.Origin: Unstamped };
+
+    /// <summary>
+    /// Whether the writes of clients could have left its content. That includes the values that a merged row hides,
+    /// since a later merge or write uses them.
+    /// </summary>
+    public bool HasValidContent() =>
+        Versions.Merged is { } row
+            ? row.Writes.Distinct().Count() == row.Writes.Length
+                && row.Head.IsEmpty
+                && row.Branches.All(static branch => branch.Head.IsEmpty)
+                && (row.IsBranched ? row.Branches.SelectMany(static branch => branch.Columns) : row.Columns)
+                    .Concat(row.Sums)
+                    .All(static column => column.Value.IsValid())
+                && row.Sums.Values.All(static column => column is MergedColumn.Sum)
+            : Versions.Versions.All(static version =>
+                version.IsDelete
+                || (
+                    version.Content.Span.TrimStart(" \t\r\n"u8) is [(byte)'{', ..]
+                    && UserJson.IsValid(version.Content.Span)
+                )
+            );
 
     /// <summary>The <see cref="Sender"/> of a stored record, without reading the rest.</summary>
     public static ulong SenderOf(ReadOnlySpan<byte> record) =>

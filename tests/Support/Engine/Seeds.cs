@@ -6,7 +6,7 @@ namespace RaftCluster.Tests;
 /// <summary>Gives a property the same samples in every run. <c>RAFT_TEST_SEED</c>, a number, chooses others.</summary>
 internal static class Seeds
 {
-    private static readonly ulong _seed = ulong.Parse(
+    public static readonly ulong Seed = ulong.Parse(
         Environment.GetEnvironmentVariable("RAFT_TEST_SEED") is { Length: > 0 } stated ? stated : "1",
         CultureInfo.InvariantCulture
     );
@@ -19,7 +19,7 @@ internal static class Seeds
     {
         // Several threads would draw in any order, and take the processors from the clusters of other tests.
         Check.Threads = 1;
-        return new SeededGen<T>(samples, new PCG(1, _seed));
+        return new SeededGen<T>(samples, new PCG(1, Seed));
     }
 
     private sealed class SeededGen<T>(Gen<T> samples, PCG sequence) : Gen<T>

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -36,17 +35,15 @@ internal static partial class IncomingChanges
     /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
     /// <param name="rows">A read view.</param>
     /// <exception cref="LinkException">It can't be a row of that table, or its time is too far ahead.</exception>
-    /// <exception cref="JsonException">Its value is no JSON.</exception>
     public static SharedRecord ParseAndValidate(in SiteChange change, Table table, long now, IRowReader rows)
     {
-        var record = Parse(change.Record, ReadWithContent);
-        if (!IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
+        var record = Parse(change.Record, ReadIfValid);
+        if (record is null || !IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
         {
             throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
         }
 
         ThrowIfTooFarAhead(change.Table, record, now, rows);
-        ThrowIfNotJson(record, table);
         return record;
     }
 
@@ -98,9 +95,14 @@ internal static partial class IncomingChanges
     }
 
     // A merged row builds its content when that is first read, and that too may find it malformed.
-    private static SharedRecord ReadWithContent(ReadOnlyMemory<byte> bytes)
+    private static SharedRecord? ReadIfValid(ReadOnlyMemory<byte> bytes)
     {
         var record = SharedRecord.Read(bytes);
+        if (!record.HasValidContent())
+        {
+            return null;
+        }
+
         _ = record.Versions.Newest?.Content;
         return record;
     }
@@ -162,23 +164,6 @@ internal static partial class IncomingChanges
             LinkReason.Clock,
             $"it has a write of {table} whose time is {secondsAhead} s ahead: a clock is wrong, or was. {remedy}"
         );
-    }
-
-    /// <summary>Reads each value to its end, which throws if it is no JSON.</summary>
-    private static void ThrowIfNotJson(SharedRecord record, Table table)
-    {
-        foreach (var version in record.Versions.Versions)
-        {
-            var json = new Utf8JsonReader(version.Content.Span);
-            while (!version.IsDelete && json.Read())
-            {
-                // Merging by columns decodes the names, and must not fail then.
-                if (table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName)
-                {
-                    _ = json.GetString();
-                }
-            }
-        }
     }
 
     /// <summary>

@@ -29,6 +29,23 @@ internal abstract record MergedColumn
     /// </summary>
     internal abstract int Rank { get; }
 
+    /// <summary>Whether all texts in it are JSON of the right kind. Decoding does not check that.</summary>
+    public bool IsValid() =>
+        this switch
+        {
+            Latest { Json: { } json } => UserJson.IsValid(json.Span),
+            Sum sum => sum.Parts.Values.All(static part =>
+                DecimalText.TryParse(Encoding.UTF8.GetBytes(part.Part), out _)
+            ),
+            Collection { IsMap: true } map => map.Items.All(static item =>
+                item.Utf8Text is [(byte)'"', ..]
+                && UserJson.IsValid(item.Utf8Text)
+                && item.Writes.All(static write => UserJson.IsValid(write.Value.Span))
+            ),
+            Collection set => set.Items.All(static item => UserJson.IsValid(item.Utf8Text)),
+            _ => true,
+        };
+
     /// <summary>
     /// The value that reads return for a column; null for none. <paramref name="forms"/> has the table's column
     /// definitions. If the stored value is missing or does not fit the column's rule, the result is the column's

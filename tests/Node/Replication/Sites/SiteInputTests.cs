@@ -1,9 +1,10 @@
 using System.Text;
-using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+using RaftCluster.Tests.Node.Fuzzing;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
 
@@ -118,7 +119,10 @@ public sealed class SiteInputTests
         Assert.Equal(LinkReason.Clock, Assert.Throws<LinkException>(() => Check(Tell("1", "{}", 61_000_000))).Reason);
         Assert.Throws<LinkException>(() => Check(Tell("", "{}")));
         Assert.Throws<LinkException>(() => Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }));
-        Assert.ThrowsAny<JsonException>(() => Check(Tell("1", "{")));
+        Assert.All(
+            ["{", "[1]", """{"a":"\ud800"}"""],
+            value => Assert.Throws<LinkException>(() => Check(Tell("1", value)))
+        );
         var unread = Tell("1", "{}") with { Record = new byte[] { 9, 9, 9 } };
         Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => Check(unread)).Reason);
         Assert.Equal(
@@ -133,6 +137,46 @@ public sealed class SiteInputTests
             LinkReason.Malformed,
             Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason
         );
+    }
+
+    [Theory]
+    [InlineData("\"x\"", "\"x ")]
+    [InlineData("{\"b\":2}", "{\"b\":2 ")]
+    [InlineData("\u0003\03.5", "\0\0")]
+    public async Task Merged_row_with_a_hidden_invalid_value_stays_out_of_the_log(string valid, string invalid)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        using var rows = node.Store.Read();
+        var row = WireParsers.MergedRowOf(origin: 1).Merge(WireParsers.MergedRowOf(origin: 2));
+        var record = Encoding.Latin1.GetString(new SharedRecord("k"u8.ToArray(), RowVersions.Of(row)).ToArray());
+        // The first occurrence is in the branch that loses.
+        var parts = record.Split(valid, 2);
+
+        Assert.NotNull(Check(record).Versions.Merged);
+        Assert.Equal(
+            LinkReason.Malformed,
+            Assert.Throws<LinkException>(() => Check(parts[0] + invalid + parts[1])).Reason
+        );
+
+        SharedRecord Check(string bytes) =>
+            IncomingChanges.ParseAndValidate(
+                new(SiteChangeKind.Row, "t", Encoding.Latin1.GetBytes(bytes)),
+                TextParsers.Table,
+                now: 0,
+                rows
+            );
+    }
+
+    [Fact]
+    public async Task Merged_row_that_has_one_write_twice_stays_out_of_the_log()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        using var rows = node.Store.Read();
+        var row = WireParsers.MergedRowOf(origin: 1);
+        var twice = RowVersions.Of(new MergedRow(row.Seen, [row.Last, row.Last], row.Last, head: default, row.Columns));
+        var change = new SiteChange(SiteChangeKind.Row, "t", new SharedRecord("k"u8.ToArray(), twice).ToArray());
+
+        Assert.Throws<LinkException>(() => IncomingChanges.ParseAndValidate(change, TextParsers.Table, now: 0, rows));
     }
 
     private static SiteChange Tell(string key, string value, long time = 5) =>
