@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 using RaftCluster.Chaos.Faults;
 
 namespace RaftCluster.Chaos.Cluster;
@@ -10,7 +11,7 @@ namespace RaftCluster.Chaos.Cluster;
 /// <param name="arguments">How it is started.</param>
 /// <param name="environment">Additional environment variables.</param>
 /// <param name="output">The file that collects its output across restarts.</param>
-internal sealed class NodeProcess(
+internal sealed partial class NodeProcess(
     NodeProgram program,
     string id,
     Uri http,
@@ -156,6 +157,12 @@ internal sealed class NodeProcess(
         }
     }
 
+    /// <summary>Whether a line of a node's log reports an internal error that no injected fault explains.</summary>
+    public static bool ReportsSurvivedBug(string line) => SurvivedBug().IsMatch(line);
+
+    [GeneratedRegex(@"internal error in (?!.*(the node ends|(Memory|IO|Canceled|Disposed)Exception))")]
+    private static partial Regex SurvivedBug();
+
     private void Say(string? line)
     {
         if (line is null)
@@ -166,6 +173,13 @@ internal sealed class NodeProcess(
         if (line.StartsWith("raftcluster-node: ", StringComparison.Ordinal))
         {
             _lastWords = line;
+        }
+
+        // Every run fails for a node that ends unasked, and must not pass because the node has survived its bug.
+        if (ReportsSurvivedBug(line))
+        {
+            _lastWords = line;
+            Kill();
         }
 
         lock (_writing)

@@ -59,6 +59,9 @@ public sealed record NodeReport
     /// <summary>The damage that the last check of its files found; null for none.</summary>
     public string? Damage { get; init; }
 
+    /// <summary>The routes and background tasks that have most recently met a bug; null from an older node.</summary>
+    public IReadOnlyList<InternalErrorInfo>? InternalErrors { get; init; }
+
     /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 
@@ -108,6 +111,13 @@ public sealed record PeerInfo(string Id, LatencyInfo? RoundTrip);
 /// <param name="Revision">The newest.</param>
 /// <param name="OldestAt">When the oldest was made; null when there is none.</param>
 public sealed record HistoryInfo(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
+
+/// <summary>A failed check or an unexpected exception that a node has survived.</summary>
+/// <param name="Source">The kind of request, or the background task.</param>
+/// <param name="Reason">Its last exception. The node's log has the stack.</param>
+/// <param name="At">When it last failed.</param>
+/// <param name="Count">How often it has failed.</param>
+public sealed record InternalErrorInfo(string Source, string Reason, DateTimeOffset At, long Count);
 
 /// <summary>A certificate.</summary>
 /// <param name="Subject">The certificate's subject.</param>

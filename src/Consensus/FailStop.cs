@@ -105,12 +105,11 @@ public static partial class FailStop
 
     /// <summary>
     /// From now on, a broken invariant ends the process where it is thrown, before any handler can catch it.
-    /// <see cref="Invariant.Tolerate"/> allows exceptions to this rule.
     /// </summary>
     public static void OnBrokenInvariants() =>
         AppDomain.CurrentDomain.FirstChanceException += static (_, thrown) =>
         {
-            if (thrown.Exception is InvariantException broken && !Invariant.IsTolerated)
+            if (thrown.Exception is InvariantException broken)
             {
                 Now(ExitCode.Internal, $"{broken.Message}\n{Environment.StackTrace}");
             }

@@ -1,24 +1,40 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Logs and counts the exceptions of <see cref="BackgroundTasks"/>, and ends the node where it must.</summary>
+/// <summary>The last unexpected exception of a route or a background task, and how many it has had.</summary>
+internal sealed record InternalError(string Source, string Reason, DateTimeOffset At, long Count);
+
+/// <summary>
+/// Logs and counts the unexpected exceptions of requests and <see cref="BackgroundTasks"/>, and ends the node where it
+/// must.
+/// </summary>
 /// <param name="logger">The node's log.</param>
 /// <param name="stop">Ends the process with an exit code and a message.</param>
 /// <param name="time">Measures the pauses before restarts.</param>
 internal sealed partial class TaskFailures(ILogger logger, Action<int, string> stop, TimeProvider time)
 {
+    private const int MaxRecent = 32;
+
     // A flow is an async call chain with all the work that it starts. Its instance overrides that of the process.
     private static readonly AsyncLocal<TaskFailures?> _ofFlow = new();
     private static volatile TaskFailures _ofProcess = new(NullLogger.Instance, WriteLine, TimeProvider.System);
-    private long _count;
+    private readonly Lock _gate = new();
+    private readonly List<InternalError> _recent = [];
+    private long _ofRequests;
+    private long _ofTasks;
 
     /// <summary>The instance that receives the failures of the calling code.</summary>
     public static TaskFailures Current => _ofFlow.Value ?? _ofProcess;
 
     /// <summary>How many exceptions were reported.</summary>
-    public long Count => Interlocked.Read(ref _count);
+    public long Count => OfRequests + OfTasks;
+
+    public long OfRequests => Interlocked.Read(ref _ofRequests);
+
+    public long OfTasks => Interlocked.Read(ref _ofTasks);
 
     /// <summary>Measures the pauses before restarts.</summary>
     public TimeProvider Time => time;
@@ -37,20 +53,63 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// </summary>
     public void UseForFlow() => _ofFlow.Value = this;
 
-    /// <summary>Reports one exception.</summary>
+    /// <summary>
+    /// Whether an exception is a failure of its work alone, rather than of the node, or a sign that the work has ended.
+    /// </summary>
+    public static bool IsContained(Exception failure) =>
+        ExitCodeOf(failure) is null && failure is not (OperationCanceledException or ObjectDisposedException);
+
+    /// <summary>
+    /// Describes an exception for reports that leave the node. Most messages are left out, because they may quote a key
+    /// or a value.
+    /// </summary>
+    public static string ReasonOf(Exception failure) =>
+        failure is ExpectationException or IOException or UnauthorizedAccessException
+            ? $"{failure.GetType().Name}: {failure.Message}"
+            : failure.GetType().Name;
+
+    /// <summary>The sources that have failed most recently, the newest last.</summary>
+    public InternalError[] ReadRecent()
+    {
+        lock (_gate)
+        {
+            return [.. _recent];
+        }
+    }
+
+    /// <summary>Reports an exception that has failed a request.</summary>
+    /// <param name="kind">The route or the like. It must have no key in it.</param>
+    public void ReportRequest(string kind, Exception failure)
+    {
+        Interlocked.Increment(ref _ofRequests);
+        _ = Handle("request", kind, OnFailure.Log, failure);
+    }
+
+    /// <summary>Reports an exception of background work.</summary>
     /// <returns>What happens next: the declared action, unless the failure is fatal, as one of storage is.</returns>
     public OnFailure Report(string name, OnFailure declared, Exception failure)
     {
-        Interlocked.Increment(ref _count);
-        var (outcome, code) = failure switch
+        Interlocked.Increment(ref _ofTasks);
+        return Handle("background task", name, declared, failure);
+    }
+
+    private static int? ExitCodeOf(Exception failure) =>
+        failure switch
         {
-            StorageException storage => (OnFailure.EndNode, StorageFaults.ExitCodeOf(storage.Fault)),
-            IHasExitCode fatal => (OnFailure.EndNode, fatal.ExitCode),
-            _ => (declared, ExitCode.Internal),
+            StorageException storage => StorageFaults.ExitCodeOf(storage.Fault),
+            IHasExitCode fatal => fatal.ExitCode,
+            InvariantException => ExitCode.Internal,
+            _ => null,
         };
+
+    private OnFailure Handle(string scope, string name, OnFailure declared, Exception failure)
+    {
+        var code = ExitCodeOf(failure);
+        var outcome = code is null ? declared : OnFailure.EndNode;
         try
         {
-            LogFailed(logger, name, Describe(outcome), failure);
+            Remember($"{scope} '{name}'", failure);
+            LogFailed(logger, scope, name, Describe(outcome), failure);
         }
         catch (Exception unlogged) when (unlogged is OutOfMemoryException or AggregateException)
         {
@@ -60,10 +119,24 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
 
         if (outcome == OnFailure.EndNode)
         {
-            stop(code, $"the background task '{name}' failed: {failure.GetType().Name}: {failure.Message}");
+            stop(
+                code ?? ExitCode.Internal,
+                $"the {scope} '{name}' failed: {failure.GetType().Name}: {failure.Message}"
+            );
         }
 
         return outcome;
+    }
+
+    private void Remember(string source, Exception failure)
+    {
+        lock (_gate)
+        {
+            var count = _recent.Find(error => error.Source == source)?.Count ?? 0;
+            _ = _recent.RemoveAll(error => error.Source == source);
+            _recent.Add(new InternalError(source, ReasonOf(failure), time.GetUtcNow(), count + 1));
+            _recent.RemoveRange(0, Math.Max(0, _recent.Count - MaxRecent));
+        }
     }
 
     private static string Describe(OnFailure outcome) =>
@@ -76,6 +149,6 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
 
     private static void WriteLine(int code, string message) => Console.Error.WriteLine(message);
 
-    [LoggerMessage(1400, LogLevel.Error, "the background task '{Task}' failed, and {Outcome}")]
-    private static partial void LogFailed(ILogger logger, string task, string outcome, Exception failure);
+    [LoggerMessage(1400, LogLevel.Error, "internal error in the {Scope} '{Task}'; {Outcome}")]
+    private static partial void LogFailed(ILogger logger, string scope, string task, string outcome, Exception failure);
 }

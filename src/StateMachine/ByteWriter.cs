@@ -28,7 +28,7 @@ internal sealed class ByteWriter
 
     public void U16(int value, string limitMessage)
     {
-        Invariant.Holds(value is >= 0 and <= ushort.MaxValue, limitMessage);
+        Expect.That(value is >= 0 and <= ushort.MaxValue, limitMessage);
         Next(2).U16((ushort)value);
     }
 
@@ -60,7 +60,7 @@ internal sealed class ByteWriter
     /// <summary>Length:u16 and bytes.</summary>
     public void ShortBytes(ReadOnlySpan<byte> bytes, int maxLength, string limitMessage)
     {
-        Invariant.Holds(bytes.Length <= maxLength, limitMessage);
+        Expect.That(bytes.Length <= maxLength, limitMessage);
         U16(bytes.Length, limitMessage);
         Bytes(bytes);
     }
@@ -69,11 +69,23 @@ internal sealed class ByteWriter
     public void Text(string text, int maxLength, string limitMessage) =>
         ShortBytes(Utf8.GetBytes(text), maxLength, limitMessage);
 
+    /// <summary>
+    /// Like <see cref="Text"/>, for a message to people. That may quote any text of a user, so it is cut to fit,
+    /// between two characters.
+    /// </summary>
+    public void Message(string text, ushort maxLength = ushort.MaxValue)
+    {
+        var bytes = new byte[Math.Min(maxLength, Encoding.UTF8.GetByteCount(text))];
+        _ = System.Text.Unicode.Utf8.FromUtf16(text, bytes, out _, out var length);
+        Next(2).U16((ushort)length);
+        Bytes(bytes.AsSpan(0, length));
+    }
+
     /// <summary>Length:u8 and UTF-8; null is written as an empty text.</summary>
     public void TinyText(string? text, int maxLength, string limitMessage)
     {
         var destination = _buffer.GetSpan(1 + maxLength);
-        Invariant.Holds(Utf8.TryGetBytes(text, destination.Slice(1, maxLength), out var length), limitMessage);
+        Expect.That(Utf8.TryGetBytes(text, destination.Slice(1, maxLength), out var length), limitMessage);
         destination[0] = (byte)length;
         _buffer.Advance(1 + length);
     }

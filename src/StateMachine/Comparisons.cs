@@ -16,6 +16,6 @@ public static class Comparisons
             Comparison.LessOrEqual => order <= 0,
             Comparison.Greater => order > 0,
             Comparison.GreaterOrEqual => order >= 0,
-            _ => throw new InvariantException($"unknown comparison {comparison}"),
+            _ => throw Expect.Unhandled(comparison),
         };
 }

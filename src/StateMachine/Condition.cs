@@ -167,7 +167,7 @@ public sealed record Condition(
             PreconditionKind.Absent => OnNumber(table, key, ConditionSubject.Exists, Comparison.Equal, 0),
             PreconditionKind.RevisionIn => OnRevisions(table, key, Comparison.Equal, when.Revisions.AsSpan()),
             PreconditionKind.RevisionNotIn => OnRevisions(table, key, Comparison.NotEqual, when.Revisions.AsSpan()),
-            _ => throw new InvariantException($"unknown precondition {when.Kind}"),
+            _ => throw Expect.Unhandled(when.Kind),
         };
 
     private static Condition OnRevisions(

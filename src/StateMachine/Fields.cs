@@ -9,7 +9,7 @@ internal static class Fields
 
     public static void WriteTable(this ByteWriter writer, string table)
     {
-        Invariant.Holds(table.Length >= 1, "a table has a name");
+        Expect.That(table.Length >= 1, "a table has a name");
         writer.TinyText(table, FieldLimits.MaximumTableLength, "a table's name is within its limits");
     }
 
@@ -25,8 +25,8 @@ internal static class Fields
     /// <summary>Writes a row's key, or with a <paramref name="minLength"/> of 0 the bound of a range.</summary>
     public static void WriteKey(this ByteWriter writer, ReadOnlySpan<byte> key, int minLength = 1)
     {
-        Invariant.Holds(key.Length >= minLength, "a key is within its limits");
-        Invariant.Holds(key.Length <= MaxLengthFor(minLength), "a key is within its limits");
+        Expect.That(key.Length >= minLength, "a key is within its limits");
+        Expect.That(key.Length <= MaxLengthFor(minLength), "a key is within its limits");
         writer.Key(key);
     }
 
@@ -62,7 +62,7 @@ internal static class Fields
 
     public static void WriteTtl(this ByteWriter writer, long ttlMs)
     {
-        Invariant.Holds(ttlMs >= 1, "a lease lasts");
+        Expect.That(ttlMs >= 1, "a lease lasts");
         writer.I64(ttlMs);
     }
 
@@ -75,7 +75,7 @@ internal static class Fields
 
     public static void WriteLockName(this ByteWriter writer, string name)
     {
-        Invariant.Holds(name.Length >= 1, NameLimit);
+        Expect.That(name.Length >= 1, NameLimit);
         writer.Text(name, FieldLimits.MaximumKeyLength, NameLimit);
     }
 

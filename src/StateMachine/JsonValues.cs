@@ -102,7 +102,7 @@ public static class JsonValues
 
     private static DecimalText Number(JsonElement json)
     {
-        Invariant.Holds(
+        Expect.That(
             DecimalText.TryParse(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json), out var number),
             "a number in JSON is one"
         );

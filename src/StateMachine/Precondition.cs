@@ -55,6 +55,6 @@ public readonly record struct Precondition(PreconditionKind Kind, ImmutableArray
             PreconditionKind.Absent => revision == 0,
             PreconditionKind.RevisionIn => revision > 0 && Revisions.Contains(revision),
             PreconditionKind.RevisionNotIn => revision == 0 || !Revisions.Contains(revision),
-            _ => throw new InvariantException($"unknown precondition {Kind}"),
+            _ => throw Expect.Unhandled(Kind),
         };
 }

@@ -34,7 +34,7 @@ public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<b
     public static ReadOnlySpan<ProgressPart> Parts => [ProgressPart.Position, ProgressPart.Secrets];
 
     /// <summary>Decodes a record.</summary>
-    /// <exception cref="InvariantException">The bytes are not a progress record.</exception>
+    /// <exception cref="ExpectationException">The bytes are not a progress record.</exception>
     public static ProgressRecord Read(ReadOnlyMemory<byte> record)
     {
         var reader = new SpanReader(record.Span, "progress record");

@@ -62,7 +62,7 @@ internal sealed class RowJson
     public void Member(string name, long value)
     {
         Name(name);
-        Invariant.Holds(
+        Expect.That(
             Utf8Formatter.TryFormat(value, _bytes.GetSpan(20), out var length),
             "20 characters hold any number"
         );

@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Reads numbers and slices from a span. Truncated or invalid input throws an exception that names the field and the
-/// offset: an <see cref="InvariantException"/>, which ends the node, unless the reader is <see cref="OfUntrusted"/>.
+/// offset: an <see cref="ExpectationException"/>, unless the reader is <see cref="OfUntrusted"/>.
 /// </summary>
 /// <param name="what">A description of the bytes, for error messages.</param>
 public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
@@ -179,6 +179,6 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     private readonly void Fail(string why)
     {
         var message = $"{_what}: {why}, at offset {_offset}";
-        throw _isUntrusted ? new InvalidDataException(message) : new InvariantException(message);
+        throw _isUntrusted ? new InvalidDataException(message) : new ExpectationException(message);
     }
 }

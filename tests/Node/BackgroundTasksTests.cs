@@ -23,7 +23,10 @@ public sealed class BackgroundTasksTests
 
         Assert.Equal(2, tasks.Starts["loop"]);
         Assert.Equal(1, tasks.Owner.Count);
-        Assert.Equal(["the background task 'loop' failed, and it restarts after a pause: injected"], tasks.Failures);
+        Assert.Equal(
+            ["internal error in the background task 'loop'; it restarts after a pause: injected"],
+            tasks.Failures
+        );
         Assert.Empty(tasks.Stops);
     }
 

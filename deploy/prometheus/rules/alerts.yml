@@ -218,6 +218,13 @@ groups:
         annotations:
           summary: '{{ $labels.peer }} does not accept rows of tables without a leader from {{ $labels.instance }}'
           runbook: docs/runbooks/RaftClusterCopyBehind.md
+      - alert: RaftClusterInternalErrors
+        expr: 'increase(raftcluster_internal_errors_total[15m]) > 0'
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has met a bug ({{ $labels.scope }})'
+          runbook: docs/runbooks/RaftClusterInternalErrors.md
       - alert: RaftClusterOverloaded
         expr: 'sum by (job) (rate(raftcluster_proposals_total{outcome="overloaded"}[5m])) > 0'
         for: 1m

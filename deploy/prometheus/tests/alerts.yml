@@ -802,6 +802,32 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterCopyBehind
         exp_alerts: []
+  - name: RaftClusterInternalErrors fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_internal_errors_total{job="raftcluster",instance="n1:8001",scope="request"}'
+        values: '0x5 1x200'
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RaftClusterInternalErrors
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+              scope: 'request'
+            exp_annotations:
+              summary: 'n1:8001 has met a bug (request)'
+              runbook: docs/runbooks/RaftClusterInternalErrors.md
+  - name: RaftClusterInternalErrors stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_internal_errors_total{job="raftcluster",instance="n1:8001",scope="request"}'
+        values: '0x5 1x200'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterInternalErrors
+        exp_alerts: []
   - name: RaftClusterOverloaded fires
     interval: 1m
     input_series:

@@ -38,11 +38,13 @@ internal static partial class Redaction
 
     /// <summary>
     /// Matches <c>password=abc</c> or <c>"token": "abc"</c>. Group 1 is the part before the value, which stays. A value
-    /// that starts with "Bearer" is left to <see cref="Bearer"/>, because the secret is the word after that.
+    /// in quotes ends at its closing quote or with the line. The quotes may be escaped, as within a JSON string.
+    /// An unquoted "Bearer" is left to <see cref="Bearer"/>, because the secret is the word after it.
     /// </summary>
     [GeneratedRegex(
         @"((?:token|password|passphrase|secret|credentials?|authorization|(?:api|access|private|tls)[-_]?key)"
-            + @"[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
+            + @"(?:\\?[""'])?\s*[:=]\s*(?>(?<quote>\\?[""'])?))"
+            + @"(?(quote)(?:(?!\k<quote>)(?:\\{3}[""']|\\.|.))+|(?!bearer\b)[^\s""',;]+)",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex Assigned();

@@ -43,6 +43,7 @@ internal static class NodeChecks
             .. State(node, lag),
             .. Elections(node),
             .. Rollback(node),
+            .. InternalErrors(node),
             .. Retention(node),
             .. Certificate(node),
             .. BackupChecks.Of(node),
@@ -158,6 +159,19 @@ internal static class NodeChecks
             );
         }
     }
+
+    // An error that has stopped is still worth a bug report, but must not fail the doctor until the next restart.
+    private static IEnumerable<Finding> InternalErrors(ExaminedNode node) =>
+        from error in node.Report?.InternalErrors ?? []
+        select new Finding(
+            node.Report!.Now - error.At < TimeSpan.FromMinutes(15) ? Severity.Warning : Severity.Note,
+            "errors",
+            node.Name,
+            RowText.Printable(
+                $"the {error.Source} failed at {error.At.UtcDateTime:u} ({error.Count} in all): {error.Reason}"
+            ),
+            "See docs/runbooks/RaftClusterInternalErrors.md"
+        );
 
     private static IEnumerable<Finding> Sync(ExaminedNode node)
     {

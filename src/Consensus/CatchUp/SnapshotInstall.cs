@@ -87,12 +87,15 @@ internal sealed partial class SnapshotInstall(
             Log.Installed(logger, position.Index, position.Revision);
             return null;
         }
-        catch (Exception failed) when (failed is StorageException or DiskException)
+        catch (Exception failed) when (failed is StorageException or DiskException or ExpectationException)
         {
             // The pointer may already name the new rows. Only a restart from the disk gives a known state.
-            var code = failed is StorageException store
-                ? StorageFaults.ExitCodeOf(store.Fault)
-                : LogFaults.CodeOf(failed);
+            var code = failed switch
+            {
+                StorageException store => StorageFaults.ExitCodeOf(store.Fault),
+                DiskException => LogFaults.CodeOf(failed),
+                _ => ExitCode.Internal,
+            };
             stop(code, $"installing a snapshot: {failed.Message}");
             throw;
         }

@@ -84,7 +84,9 @@ internal sealed partial class RaftCore
                 entries,
                 request.PreviousIndex,
                 request.PreviousTerm,
-                request.Committed,
+                // Beyond this request, the log may differ from the leader's. Not every version of the library heeds
+                // that. The leader can't lower the index instead, because ConfigurationWatch needs all of it.
+                Math.Min(request.Committed, request.PreviousIndex + entries.Length),
                 token
             );
             // The sender is accepted as the leader unless this node has a later term, even if the entries do not fit.

@@ -285,8 +285,8 @@ internal sealed partial class MembershipChanges(
     )
     {
         // A node that is to leave must not receive this entry. If the entry then failed, that node would have the
-        // longest log, and deny its vote to the others without being able to lead itself. So switch the library to the
-        // new members, and wait for a round of heartbeats to them, before the entry is appended.
+        // longest log, and deny its vote to the others without being able to lead itself. So adopt the new members
+        // before the entry is appended: Leadership.LastIndexFor then gives that node only committed entries.
         var entry = new ProposedEntry(term, ConfigurationCodec.Encode(next), LogEntryKind.Configuration);
         Task replication;
         try

@@ -64,19 +64,16 @@ internal sealed class DiskAdmission(
 
         try
         {
-            // Parsing a transaction whose buffer was reused breaks an invariant. That usually ends the process where it
-            // is thrown; this lets the handler below catch it.
-            using var tolerance = Invariant.Tolerate();
             // Estimates read the rows. While earlier entries are not applied, the rows are outdated, so estimate only
             // the first proposal. Those that the fast path has accepted still pass.
             return isApplied ? AdmitByCost(waiting) : Math.Max(certainToFit, AdmitByCost(waiting[..1]));
         }
-        catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
+        catch (Exception unread) when (unread is StorageException or ObjectDisposedException or ExpectationException)
         {
             // Let the first proposal pass without an estimate. That is safe for each cause:
             // - StorageException: a real fault of the store shows again when the entry is applied.
             // - ObjectDisposedException: the node is stopping, and applies nothing more.
-            // - InvariantException: the caller has cancelled and reused its buffer, so Proposer skips that proposal.
+            // - ExpectationException: the caller has cancelled and reused its buffer, so Proposer skips that proposal.
             return 1;
         }
     }

@@ -27,5 +27,5 @@ internal sealed class InternalRequest(NodeServices node) : RequestContext
         new(Forwarded.Unknown);
 
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
-        throw new InvariantException("a node's own proposal has no idempotency key");
+        throw new ExpectationException("a node's own proposal has no idempotency key");
 }

@@ -139,6 +139,9 @@ internal class NodeServices
 
     public required ILogger Log { get; init; }
 
+    /// <summary>Receives the unexpected exceptions of requests.</summary>
+    public TaskFailures Failures { get; } = TaskFailures.Current;
+
     /// <summary>
     /// The features that keep old revisions from being compacted. They add themselves before the node listens.
     /// </summary>
@@ -160,6 +163,6 @@ internal class NodeServices
             }
         }
 
-        throw new InvariantException($"no feature added a {typeof(T).Name}");
+        throw new ExpectationException($"no feature added a {typeof(T).Name}");
     }
 }

@@ -196,7 +196,7 @@ internal static class Proposals
         // that as a rejected plan makes DecideAsync catch up, which also looks for the stored outcome.
         var plan = request.RejectionUnlessReplayed is { } pendingRejection
             ? Plan.Reject(pendingRejection)
-            : change.Prepare(request);
+            : Prepare(request, change);
         return plan.Rejection is not null || change.FreesHistory
             ? new ExaminedWrite(plan, CapacityProblem: null, IsLarge: false)
             : WriteAdmission.Examine(
@@ -205,6 +205,23 @@ internal static class Proposals
                 mayRemove: change.RemovesMany || change.PutsOnLease,
                 mayBeLarge: change.RemovesMany && !deferred
             );
+    }
+
+    /// <summary>
+    /// Turns a bug in building a transaction into a rejection. The caller then learns that nothing was applied, and the
+    /// other items of a batch continue.
+    /// </summary>
+    private static Plan Prepare(RequestContext request, Change change)
+    {
+        try
+        {
+            return change.Prepare(request);
+        }
+        catch (ExpectationException failure)
+        {
+            request.Node.Failures.ReportRequest(change.GetType().Name, failure);
+            return Plan.Reject(new Problem(ProblemCode.Internal, "the node failed; its log says more"));
+        }
     }
 
     /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>

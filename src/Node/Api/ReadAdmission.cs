@@ -127,7 +127,7 @@ internal static class ReadAdmission
             ReadConsistency.Session => "session",
             ReadConsistency.Bounded => "bounded",
             ReadConsistency.Local => "local",
-            _ => throw new InvariantException($"no text for {consistency}"),
+            _ => throw Expect.Unhandled(consistency),
         };
 
     private static string NameOf(ReadGateResult gateResult) =>
@@ -136,7 +136,7 @@ internal static class ReadAdmission
             ReadGateResult.Open => "open",
             ReadGateResult.NotCaughtUp => "not-caught-up",
             ReadGateResult.NoLeader => "no-leader",
-            _ => throw new InvariantException($"no word for {gateResult}"),
+            _ => throw Expect.Unhandled(gateResult),
         };
 
     private static Problem FutureRevision(RowsQuery read) =>

@@ -133,7 +133,7 @@ internal static class Rejections
             FailureKind.ResultTooLarge => ProblemCode.TooLarge,
             FailureKind.LeaseExists or FailureKind.NotANumber or FailureKind.NotAnObject or FailureKind.OutOfRange =>
                 ProblemCode.Conflict,
-            _ => throw new InvariantException($"no answer for {kind}"),
+            _ => throw Expect.Unhandled(kind),
         };
 
     /// <summary>The error for invalid input. Its field is the path in the body.</summary>
@@ -209,7 +209,7 @@ internal static class Rejections
                 Outcome = ProblemOutcome.Unknown,
                 Retryable = isRetryable,
             },
-            _ => throw new InvariantException($"no answer for {proposal}"),
+            _ => throw Expect.Unhandled(proposal),
         };
 
     /// <summary>Whether a write changed something, now or when it was first applied.</summary>

@@ -214,6 +214,9 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public abstract Hash128 HashOf(ReadOnlySpan<byte> body);
 
+    /// <summary>A hash of the parts that <see cref="HashOf"/> leaves out; null if it has none.</summary>
+    public virtual Hash128? Variant => null;
+
     /// <summary>Starts a deadline with the caller's timeout.</summary>
     public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
 

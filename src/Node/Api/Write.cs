@@ -71,6 +71,12 @@ internal abstract class Write : Change, IAuthorizable
     protected virtual bool IgnoresReplay(Outcome first) => false;
 
     /// <summary>
+    /// Whether a stored outcome can be one of this kind of write. The resolution of a conflict, which merges, has the
+    /// same hash as the plain write of its row.
+    /// </summary>
+    protected virtual bool MayHaveCaused(Outcome first) => true;
+
+    /// <summary>
     /// Whether a decision is a replay to be ignored, so that the write must be proposed without its key.
     /// </summary>
     public bool IgnoresReplay(Decision decision) =>
@@ -136,6 +142,11 @@ internal abstract class Write : Change, IAuthorizable
     {
         if (outcome is Outcome.Replayed replayed)
         {
+            if (!MayHaveCaused(replayed.First) || RequestVariants.IsOfAnother(request))
+            {
+                return new Result.Rejected(Rejections.KeyReused(replayed.Revision));
+            }
+
             // If this node's own earlier attempt has stored the outcome, the client sees it for the first time.
             request.IsReplayed = !request.HasOutcomeFromEarlierAttempt;
             outcome = replayed.First;

@@ -154,6 +154,8 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         return Options.From?.Hash is { } originalHash && isTrusted ? originalHash : RequestHash.Of(this, body);
     }
 
+    public override Hash128? Variant => RequestHash.OfVariant(this);
+
     /// <summary>Whether the options were read. They are not if they or the path were rejected.</summary>
     public bool HasOptions => _options is not null;
 

@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Connections.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Http.Access;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http;
@@ -14,7 +13,7 @@ namespace RaftCluster.Node.Http;
 /// requests, passes the call to <see cref="Routes"/>, records metrics and traces, and turns exceptions into responses.
 /// It replaces ASP.NET Core's routing, model binding and result objects, which cost more than a small write does.
 /// </summary>
-internal sealed partial class Dispatcher(HttpServices api)
+internal sealed class Dispatcher(HttpServices api)
 {
     /// <summary>Kestrel has no exception type for this, so it is recognized by its message.</summary>
     private const string StreamWasReset = "The client reset the request stream.";
@@ -161,10 +160,6 @@ internal sealed partial class Dispatcher(HttpServices api)
     {
         switch (failure)
         {
-            case InvariantException broken:
-                LogBroken(api.Log, broken.Message);
-                FailStop.Now(ExitCode.Internal, broken.Message);
-                return;
             case StorageException failed:
                 // The state on disk is unknown from here on, so nothing more may be served.
                 api.Consensus.Fail(failed);
@@ -184,7 +179,7 @@ internal sealed partial class Dispatcher(HttpServices api)
                 call.Abort();
                 return;
             default:
-                LogFailure(api.Log, call.Method, call.Target.Path, failure);
+                api.Failures.ReportRequest(call.Etcd?.Method.Name ?? $"{call.Method} {call.Route?.Path}", failure);
                 await call.RejectAsync(
                     new Problem(ProblemCode.Internal, "the node failed; its log says more")
                     {
@@ -217,10 +212,4 @@ internal sealed partial class Dispatcher(HttpServices api)
             },
             _ => Problem.Malformed("body", bad.Message),
         };
-
-    [LoggerMessage(1, LogLevel.Critical, "An invariant does not hold: {Message}")]
-    private static partial void LogBroken(ILogger logger, string message);
-
-    [LoggerMessage(2, LogLevel.Error, "{Method} {Path} failed")]
-    private static partial void LogFailure(ILogger logger, string method, string path, Exception failure);
 }

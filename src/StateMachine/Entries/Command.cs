@@ -14,7 +14,7 @@ public abstract record Command(string Table)
             Put put => new Operation.Put(Table, put.Key, put.Value, put.ContentType),
             Delete delete => new Operation.Delete(Table, delete.Key),
             DeleteRange range => new Operation.DeleteRange(Table, range.Start, range.End),
-            _ => throw new InvariantException($"unknown command {this}"),
+            _ => throw Expect.Unhandled(this),
         };
 
     /// <summary>
@@ -27,7 +27,7 @@ public abstract record Command(string Table)
             OperationResult.Written written => written.Version,
             OperationResult.Deleted deleted => deleted.Existed ? 1 : 0,
             OperationResult.RangeDeleted range => range.Count,
-            _ => throw new InvariantException("a command's operation does not fail"),
+            _ => throw new ExpectationException("a command's operation does not fail"),
         };
 
     /// <summary>Builds the outcome of a command from the number that <see cref="CountOf"/> describes.</summary>

@@ -52,7 +52,7 @@ public static class EntryCodec
     /// </summary>
     /// <param name="command">The command, within <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// The command exceeds a limit that the caller should have checked.
     /// </exception>
     public static byte[] EncodeTransaction(Command command) =>
@@ -67,13 +67,13 @@ public static class EntryCodec
             ),
             Command.Delete delete => EncodeDelete(delete),
             Command.DeleteRange range => EncodeDeleteRange(range),
-            _ => throw new InvariantException($"no encoding for {command.GetType().Name}"),
+            _ => throw Expect.Unhandled(command),
         };
 
     /// <summary>Encodes a transaction of several operations.</summary>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
     public static byte[] EncodeTransaction(Transaction transaction) =>
@@ -86,7 +86,7 @@ public static class EntryCodec
     /// <param name="minFormat">The oldest entry format whose readers understand those values.</param>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
     public static byte[] EncodeTransactionWithFormat(byte minFormat, Transaction transaction)
@@ -107,7 +107,7 @@ public static class EntryCodec
     /// <summary>Encodes a transaction that removes all rows of a range together.</summary>
     /// <param name="clearing">The transaction, within <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
     public static byte[] EncodeTransaction(Clearing clearing)
@@ -127,7 +127,7 @@ public static class EntryCodec
     /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
     /// </param>
     /// <returns>The framed transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// Something is beyond a limit, or the transaction is framed already.
     /// </exception>
     public static byte[] EncodeFramed(
@@ -136,7 +136,7 @@ public static class EntryCodec
         ReadOnlySpan<byte> encodedTransaction
     )
     {
-        Invariant.Holds(HasValidLength(encodedTransaction), "a transaction is as long as it says");
+        Expect.That(HasValidLength(encodedTransaction), "a transaction is as long as it says");
         var writer = StartWithLengthPlaceholder();
         var inner = encodedTransaction[LengthPrefix..];
         if (KindOf(encodedTransaction) == CommandKind.Later)
@@ -146,7 +146,7 @@ public static class EntryCodec
             inner = inner[LengthOfLater..];
         }
 
-        Invariant.Holds((CommandKind)inner[0] != CommandKind.Framed, "a frame is around a transaction, not a frame");
+        Expect.That((CommandKind)inner[0] != CommandKind.Framed, "a frame is around a transaction, not a frame");
         writer.U8((byte)CommandKind.Framed);
         TransactionFrame.Write(writer, key, fences);
         writer.Bytes(inner);
@@ -159,7 +159,7 @@ public static class EntryCodec
     /// <param name="contentType">The value's media type; null when none was given.</param>
     /// <param name="when">What must be true of the row.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// Something is beyond a limit of this class: the caller did not check it.
     /// </exception>
     public static byte[] EncodePut(
@@ -172,7 +172,7 @@ public static class EntryCodec
     {
         CheckKey(key);
         var typeLength = contentType is null ? 0 : Utf8.GetByteCount(contentType);
-        Invariant.Holds(typeLength <= FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
+        Expect.That(typeLength <= FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
         var tailLength = checked(
             (int)(Length(when) + SpanWriter.LengthOfKey(key.Length) + 1 + typeLength + value.Length)
         );
@@ -212,18 +212,18 @@ public static class EntryCodec
         ReadOnlySpan<ReadOnlyMemory<byte>> transactions
     )
     {
-        Invariant.Holds(time >= 0, "an entry's time is after 1970");
-        Invariant.Holds(transactions.Length <= MaximumTransactions, "the transactions fit into one entry");
+        Expect.That(time >= 0, "an entry's time is after 1970");
+        Expect.That(transactions.Length <= MaximumTransactions, "the transactions fit into one entry");
         var length = (long)HeaderLength;
         var format = stateVersion >= EntryFormats.OfNewestStore ? (byte)stateVersion : PlainFormat;
         foreach (var transaction in transactions)
         {
-            Invariant.Holds(HasValidLength(transaction.Span), "a transaction is as long as it says");
+            Expect.That(HasValidLength(transaction.Span), "a transaction is as long as it says");
             format = Math.Max(format, FormatOf(transaction.Span));
             length += transaction.Length;
         }
 
-        Invariant.Holds(length <= Array.MaxLength, "an entry fits into one array");
+        Expect.That(length <= Array.MaxLength, "an entry fits into one array");
         var entry = GC.AllocateUninitializedArray<byte>((int)length);
         var writer = new SpanWriter(entry);
         writer.U8(format);
@@ -256,7 +256,7 @@ public static class EntryCodec
 
     /// <summary>Reads the header of an entry.</summary>
     /// <param name="entry">An entry that is not empty.</param>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// The header is cut short, or of a format this code does not know.
     /// </exception>
     public static EntryHeader ReadHeader(ReadOnlySpan<byte> entry)
@@ -267,7 +267,7 @@ public static class EntryCodec
 
     /// <summary>Reads the transactions one after the other, each checked in full when it is reached.</summary>
     /// <param name="entry">An entry that is not empty; the transactions are slices of it.</param>
-    /// <exception cref="InvariantException">
+    /// <exception cref="ExpectationException">
     /// The header is cut short, or of a format this code does not know.
     /// </exception>
     public static EntryReader ReadTransactions(ReadOnlySpan<byte> entry) => new(entry);
@@ -317,11 +317,8 @@ public static class EntryCodec
 
     private static byte[] EncodeDeleteRange(Command.DeleteRange range)
     {
-        Invariant.Holds(
-            range.Start.Length <= FieldLimits.MaximumBoundLength,
-            "a range's start is within a key's limit"
-        );
-        Invariant.Holds(range.End.Length <= FieldLimits.MaximumBoundLength, "a range's end is within a key's limit");
+        Expect.That(range.Start.Length <= FieldLimits.MaximumBoundLength, "a range's start is within a key's limit");
+        Expect.That(range.End.Length <= FieldLimits.MaximumBoundLength, "a range's end is within a key's limit");
         var tailLength = SpanWriter.LengthOfKey(range.Start.Length) + range.End.Length;
         var transaction = StartCommand(
             CommandKind.DeleteRange,
@@ -349,10 +346,7 @@ public static class EntryCodec
     )
     {
         var tableLength = Utf8.GetByteCount(table);
-        Invariant.Holds(
-            tableLength is >= 1 and <= FieldLimits.MaximumTableLength,
-            "a table's name is within its limits"
-        );
+        Expect.That(tableLength is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name is within its limits");
         // Older formats have no long keys, so such a command gets a "later" prefix.
         var isLong = maxKeyLength > FieldLimits.MaximumKeyLength;
         // The two single bytes are the kind and the length of the table's name.
@@ -378,7 +372,7 @@ public static class EntryCodec
     private static void Write(ref SpanWriter writer, in Precondition when)
     {
         var revisions = Revisions(when);
-        Invariant.Holds(
+        Expect.That(
             revisions.Length <= FieldLimits.MaximumRevisions,
             "a precondition names no more revisions than its limit"
         );
@@ -386,7 +380,7 @@ public static class EntryCodec
         writer.U8((byte)revisions.Length);
         foreach (var revision in revisions)
         {
-            Invariant.Holds(revision >= 1, "a precondition's revisions begin at 1");
+            Expect.That(revision >= 1, "a precondition's revisions begin at 1");
             writer.I64(revision);
         }
     }
@@ -396,11 +390,11 @@ public static class EntryCodec
         {
             PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn => when.Revisions.AsSpan(),
             PreconditionKind.None or PreconditionKind.Exists or PreconditionKind.Absent => [],
-            _ => throw new InvariantException($"unknown precondition {when.Kind}"),
+            _ => throw Expect.Unhandled(when.Kind),
         };
 
     private static void CheckKey(ReadOnlySpan<byte> key) =>
-        Invariant.Holds(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key is within its limits");
+        Expect.That(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key is within its limits");
 
     /// <summary>Starts a transaction with space for its length, which <see cref="WithLength"/> fills in.</summary>
     private static ByteWriter StartWithLengthPlaceholder()

@@ -24,7 +24,7 @@ public ref struct EntryReader
     /// <summary>Reads the next transaction.</summary>
     /// <param name="transaction">The transaction; its parts are slices of the entry.</param>
     /// <returns>False after the last one.</returns>
-    /// <exception cref="InvariantException">The entry is malformed; the message names the offset.</exception>
+    /// <exception cref="ExpectationException">The entry is malformed; the message names the offset.</exception>
     public bool Next(out TransactionView transaction)
     {
         if (_remaining == 0)
@@ -41,7 +41,7 @@ public ref struct EntryReader
 
     /// <summary>Reads an encoded transaction that is not part of an entry.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
-    /// <exception cref="InvariantException">It is malformed.</exception>
+    /// <exception cref="ExpectationException">It is malformed.</exception>
     public static TransactionView ReadStandalone(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction, "transaction");

@@ -16,11 +16,11 @@ public static class Growth
     /// lock.
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <exception cref="InvariantException">It is framed, or not a transaction.</exception>
+    /// <exception cref="ExpectationException">It is framed, or not a transaction.</exception>
     public static bool MayGrow(ReadOnlySpan<byte> transaction)
     {
         var view = EntryReader.ReadStandalone(transaction);
-        Invariant.Holds(view.Frame is null, "whether a transaction grows is asked before it is framed");
+        Expect.That(view.Frame is null, "whether a transaction grows is asked before it is framed");
         return view.Kind == CommandKind.Put || OperationsOf(view).Any(Grows);
     }
 

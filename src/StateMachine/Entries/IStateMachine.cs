@@ -28,9 +28,8 @@ public interface IStateMachine : IDisposable
     /// The entry as <see cref="EntryCodec"/> encoded it; empty for one that only Raft itself uses.
     /// </param>
     /// <returns>What each transaction of the entry did, in their order.</returns>
-    /// <exception cref="InvariantException">
-    /// The entry is out of order or not one that any version of this code made: the process must stop.
-    /// </exception>
+    /// <exception cref="InvariantException">The entry is out of order: the process must stop.</exception>
+    /// <exception cref="ExpectationException">The entry is malformed: the process must stop.</exception>
     IReadOnlyList<Outcome> Apply(long index, long term, ReadOnlyMemory<byte> entry);
 
     /// <summary>Notified when leases start and end; may be null. Set it only while no entry is being applied.</summary>

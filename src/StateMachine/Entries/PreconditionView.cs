@@ -43,7 +43,7 @@ public readonly ref struct PreconditionView
             PreconditionKind.Absent => revision == 0,
             PreconditionKind.RevisionIn => revision > 0 && Contains(revision),
             PreconditionKind.RevisionNotIn => revision == 0 || !Contains(revision),
-            _ => throw new InvariantException($"unknown precondition {Kind}"),
+            _ => throw Expect.Unhandled(Kind),
         };
 
     /// <summary>Copies the view into a <see cref="Precondition"/> that outlives the entry.</summary>

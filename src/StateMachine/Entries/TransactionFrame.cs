@@ -25,19 +25,19 @@ public sealed record TransactionFrame(IdempotencyOptions? Key, ImmutableArray<Fe
         writer.Flag(key is not null);
         if (key is not null)
         {
-            Invariant.Holds(key.Key.Length >= 1, "an idempotency key is within its limits");
-            Invariant.Holds(key.KeepForMs >= 1 && key.KeepAtMost >= 1, "an outcome is kept");
+            Expect.That(key.Key.Length >= 1, "an idempotency key is within its limits");
+            Expect.That(key.KeepForMs >= 1 && key.KeepAtMost >= 1, "an outcome is kept");
             writer.Text(key.Key, IdempotencyOptions.MaximumKeyLength, "an idempotency key is within its limits");
             writer.Hash(key.RequestHash);
             writer.I64(key.KeepForMs);
             writer.U32((uint)key.KeepAtMost);
         }
 
-        Invariant.Holds(fences.Length <= MaximumFences, "a transaction's fences are within their limit");
+        Expect.That(fences.Length <= MaximumFences, "a transaction's fences are within their limit");
         writer.U8((byte)fences.Length);
         foreach (var fence in fences)
         {
-            Invariant.Holds(fence.Lock.Length >= 1 && fence.Number >= 1, "a fence is of a lock that was given");
+            Expect.That(fence.Lock.Length >= 1 && fence.Number >= 1, "a fence is of a lock that was given");
             writer.Text(fence.Lock, FieldLimits.MaximumKeyLength, "a lock's name is within its limits");
             writer.I64(fence.Number);
         }

@@ -94,7 +94,7 @@ public readonly ref struct TransactionView
             ),
             CommandKind.Delete => new Command.Delete(table, _key.ToArray(), When.ToPrecondition()),
             CommandKind.DeleteRange => new Command.DeleteRange(table, _key.ToArray(), _tail.ToArray()),
-            _ => throw new InvariantException($"unknown command {Kind}"),
+            _ => throw Expect.Unhandled(Kind),
         };
     }
 }

@@ -62,10 +62,10 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>
     /// The total length of the rows that are partly changed. Every node stores each of them again in full.
     /// </summary>
-    public long RewrittenBytes => _visited.Values.Where(static row => row.IsChanged).Sum(static row => row.Length ?? 0);
+    public long RewrittenBytes => _visited.Values.Where(static row => row.IsChanged).Sum(static row => row.Length);
 
     /// <summary>The total length of the named rows that are read. Every node reads each of them in full.</summary>
-    public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length ?? 0);
+    public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length);
 
     /// <summary>The length of the rows that conditions, gets and ranges read, as often as they read them.</summary>
     public long ExaminedBytes { get; private set; }
@@ -155,7 +155,7 @@ public sealed class TransactionWork(IRowReader rows)
             return CountWholeRange(condition.Table, new KeyRange(condition.Key, end));
         }
 
-        ExaminedBytes += MarkAsRead(condition.Table, condition.Key).Length ?? 0;
+        ExaminedBytes += MarkAsRead(condition.Table, condition.Key).Length;
         return CountValueRead(condition.Table, condition.Key, IsParsed(condition), growth: 0);
     }
 
@@ -184,12 +184,12 @@ public sealed class TransactionWork(IRowReader rows)
 
     /// <summary>
     /// Counts a put. It reads nothing, but later operations on its row will find a value of its length. A longer value
-    /// that was read before still counts, because the put's branch may not run.
+    /// still counts, whether it is stored or comes from another put, because this one may not run.
     /// </summary>
     private IEnumerable<bool> CountPut(Operation.Put put)
     {
         var row = GetOrAddRow(put.Table, put.Key);
-        row.Length = Math.Max(row.IsRead ? row.Length ?? 0 : 0, put.Value.Length);
+        row.Length = Math.Max(row.Length, put.Value.Length);
         return [];
     }
 
@@ -200,7 +200,7 @@ public sealed class TransactionWork(IRowReader rows)
     {
         var row = MarkAsRead(table, key);
         row.IsChanged = true;
-        ChangedBytes += row.Length ?? 0;
+        ChangedBytes += row.Length;
         return CountValueRead(table, key, isParsed, growth);
     }
 
@@ -209,7 +209,7 @@ public sealed class TransactionWork(IRowReader rows)
     {
         var row = MarkAsRead(table, key);
         row.Length += growth;
-        AddWork(1 + (row.Length!.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsCounted);
+        AddWork(1 + (row.Length / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsCounted);
         row.IsCounted = true;
         return [true];
     }
@@ -219,7 +219,7 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     private IEnumerable<bool> CountGet(string table, ReadOnlyMemory<byte> key)
     {
-        ExaminedBytes += MarkAsRead(table, key).Length ?? 0;
+        ExaminedBytes += MarkAsRead(table, key).Length;
         return [true];
     }
 
@@ -227,8 +227,12 @@ public sealed class TransactionWork(IRowReader rows)
     private VisitedRow MarkAsRead(string table, ReadOnlyMemory<byte> key)
     {
         var row = GetOrAddRow(table, key);
-        row.Length ??= rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
-        row.IsRead = true;
+        if (!row.IsRead)
+        {
+            row.Length = Math.Max(row.Length, rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0);
+            row.IsRead = true;
+        }
+
         return row;
     }
 
@@ -397,9 +401,9 @@ public sealed class TransactionWork(IRowReader rows)
     private sealed class VisitedRow
     {
         /// <summary>
-        /// The length of its value, as far as the transactions may have grown it; null before it is read.
+        /// The greatest length that its value may have. The stored value counts only once it is read.
         /// </summary>
-        public long? Length { get; set; }
+        public long Length { get; set; }
 
         /// <summary>Whether any operation or condition reads it.</summary>
         public bool IsRead { get; set; }

@@ -82,7 +82,7 @@ public static class IndexValue
 
     private static byte[] OfNumber(ReadOnlySpan<byte> json)
     {
-        Invariant.Holds(DecimalText.TryParse(json, out var number), "a number in JSON is one");
+        Expect.That(DecimalText.TryParse(json, out var number), "a number in JSON is one");
         if (number.Sign() == 0)
         {
             return [(byte)Tag.Zero];

@@ -205,7 +205,7 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
         writer.U8((byte)State);
         writer.Key(Next.Span);
         writer.I64(StaleAt);
-        writer.Text(Error, ushort.MaxValue, "an index's error is short");
+        writer.Message(Error);
         writer.Flag(!Duplicates.IsEmpty);
         foreach (var key in Duplicates)
         {

@@ -56,7 +56,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     /// <summary>The lease id in a row's key.</summary>
     public static long IdOf(ReadOnlySpan<byte> key)
     {
-        Invariant.Holds(
+        Expect.That(
             long.TryParse(key, NumberStyles.None, NumberFormatInfo.InvariantInfo, out var id),
             "a lease's key is its id"
         );
@@ -73,7 +73,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         [.. All(view).Select(static lease => (lease.Id, lease.Created, TimeSpan.FromMilliseconds(lease.Lease.TtlMs)))];
 
     /// <summary>Reads a lease's row.</summary>
-    /// <exception cref="InvariantException">It is not one that <see cref="ToJson"/> wrote.</exception>
+    /// <exception cref="ExpectationException">It is not one that <see cref="ToJson"/> wrote.</exception>
     public static LeaseRecord Read(ReadOnlySpan<byte> json)
     {
         var ttl = 0L;
@@ -118,16 +118,16 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
                         sharedId = reader.GetInt64();
                         break;
                     default:
-                        throw new InvariantException($"a lease's row has no member {name}");
+                        throw new ExpectationException($"a lease's row has no member {name}");
                 }
             }
         }
         catch (Exception failure) when (failure is JsonException or InvalidOperationException or FormatException)
         {
-            throw new InvariantException($"a lease's row is JSON: {failure.Message}");
+            throw new ExpectationException($"a lease's row is JSON: {failure.Message}");
         }
 
-        Invariant.Holds(ttl > 0, "a lease's row says how long it lasts");
+        Expect.That(ttl > 0, "a lease's row says how long it lasts");
         return new LeaseRecord(ttl, isImplicit, created, owner)
         {
             On = on,

@@ -46,7 +46,7 @@ public sealed record LockRow(
     public static LockRow Free { get; } = new(Guards: [], Fence: 0, Holder: null, Waiters: []);
 
     /// <summary>Reads a row's value.</summary>
-    /// <exception cref="InvariantException">The state machine did not write it.</exception>
+    /// <exception cref="ExpectationException">The state machine did not write it.</exception>
     public static LockRow Read(ReadOnlySpan<byte> value)
     {
         if (value.Length < MinCachedLength)
@@ -95,7 +95,7 @@ public sealed record LockRow(
         catch (Exception malformed)
             when (malformed is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {
-            throw new InvariantException($"a lock's row is malformed: {malformed.Message}");
+            throw new ExpectationException($"a lock's row is malformed: {malformed.Message}");
         }
     }
 

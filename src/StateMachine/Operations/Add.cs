@@ -46,6 +46,9 @@ public abstract partial record Operation
         ReadOnlyMemory<byte> Missing = default
     ) : Operation(Table)
     {
+        /// <summary>The maximum length of <see cref="Amount"/> and of <see cref="Missing"/>, in bytes.</summary>
+        public const int MaxOperandLength = ushort.MaxValue;
+
         // The flags of the encoded form. The bits with the values 8 and 16 hold Hides.
         private const int HasColumnFlag = 1;
         private const int MustExistFlag = 2;
@@ -116,10 +119,10 @@ public abstract partial record Operation
                 writer.WriteColumn(Column);
             }
 
-            writer.ShortBytes(Amount.Span, ushort.MaxValue, "an amount is within its limit");
+            writer.ShortBytes(Amount.Span, MaxOperandLength, "an amount is within its limit");
             if (!Missing.IsEmpty)
             {
-                writer.ShortBytes(Missing.Span, ushort.MaxValue, "what is missing is within its limit");
+                writer.ShortBytes(Missing.Span, MaxOperandLength, "what is missing is within its limit");
             }
 
             if (TtlMs > 0)

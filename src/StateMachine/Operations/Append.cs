@@ -54,7 +54,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(
+            Expect.That(
                 MaxLength is >= 0 and <= Transaction.MaximumComputedValueLength,
                 "the longest value is within its limit"
             );

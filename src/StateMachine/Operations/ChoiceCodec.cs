@@ -44,12 +44,12 @@ internal static class ChoiceCodec
 
     private static void WriteBranch(ByteWriter writer, ImmutableArray<Operation> branch)
     {
-        Invariant.Holds(
+        Expect.That(
             branch.Length <= Transaction.MaximumOperations,
             "a transaction's operations are within their limit"
         );
         CheckLeases(branch);
-        Invariant.Holds(
+        Expect.That(
             branch is [_] || !branch.Any(static operation => operation is Operation.Compact { Raises: true }),
             "a transaction that raises the revision does nothing else"
         );
@@ -76,7 +76,7 @@ internal static class ChoiceCodec
                     ttl = put.Lease.TtlMs;
                 }
 
-                Invariant.Holds(ttl == put.Lease.TtlMs, "all new leases of a transaction are one");
+                Expect.That(ttl == put.Lease.TtlMs, "all new leases of a transaction are one");
             }
             else if (operation is Operation.GrantLease or Operation.AcquireLock)
             {
@@ -84,7 +84,7 @@ internal static class ChoiceCodec
             }
         }
 
-        Invariant.Holds(newLeases <= 1, "a transaction makes at most one lease");
+        Expect.That(newLeases <= 1, "a transaction makes at most one lease");
     }
 
     private static ImmutableArray<Operation> ReadBranch(scoped ref SpanReader reader)
@@ -102,7 +102,7 @@ internal static class ChoiceCodec
 
     private static void Write(ByteWriter writer, Condition condition)
     {
-        Invariant.Holds(
+        Expect.That(
             condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual,
             "a condition's comparison is known"
         );
@@ -134,35 +134,35 @@ internal static class ChoiceCodec
                 writer.LongBytes(condition.Operand.Span);
                 break;
             case ConditionSubject.Amount:
-                Invariant.Holds(DecimalText.TryParse(condition.Operand.Span, out _), "an amount is a number");
+                Expect.That(DecimalText.TryParse(condition.Operand.Span, out _), "an amount is a number");
                 writer.LongBytes(condition.Operand.Span);
                 break;
             case ConditionSubject.Column or ConditionSubject.ColumnOr:
-                Invariant.Holds(condition.Column is not null, "a condition on a column names it");
+                Expect.That(condition.Column is not null, "a condition on a column names it");
                 writer.WriteColumn(condition.Column);
                 writer.LongBytes(condition.Operand.Span);
                 // ColumnOr also has the value that a missing column counts as.
                 if (condition.Subject == ConditionSubject.ColumnOr)
                 {
-                    Invariant.Holds(!condition.Missing.IsEmpty, "what a missing column counts as is stated");
+                    Expect.That(!condition.Missing.IsEmpty, "what a missing column counts as is stated");
                     writer.LongBytes(condition.Missing.Span);
                 }
 
                 break;
             case ConditionSubject.RevisionIn:
                 var revisions = condition.Operand.Span;
-                Invariant.Holds(
+                Expect.That(
                     revisions.Length % sizeof(long) == 0
                         && revisions.Length / sizeof(long) <= FieldLimits.MaximumRevisions,
                     "a condition names no more revisions than its limit"
                 );
                 // A list of revisions allows only Equal and NotEqual, which are the first two comparisons.
-                Invariant.Holds(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
+                Expect.That(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
                 writer.U8((byte)(revisions.Length / sizeof(long)));
                 writer.Bytes(revisions);
                 break;
             default:
-                throw new InvariantException($"unknown subject {condition.Subject}");
+                throw Expect.Unhandled(condition.Subject);
         }
     }
 

@@ -51,10 +51,10 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(Term >= 0, "a term is none or one");
+            Expect.That(Term >= 0, "a term is none or one");
             writer.I64(Term);
             writer.U32((uint)Ids.Length);
-            Invariant.Holds(Created.IsEmpty || Created.Length == Ids.Length, "each lease that ends was made");
+            Expect.That(Created.IsEmpty || Created.Length == Ids.Length, "each lease that ends was made");
             foreach (var number in Ids.AddRange(Created))
             {
                 writer.I64(number);

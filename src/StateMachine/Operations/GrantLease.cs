@@ -64,9 +64,9 @@ public abstract partial record Operation
             if (IsExtended)
             {
                 writer.Flag(IsLarge);
-                Invariant.Holds(Id >= 0, "a lease's id is chosen or not");
+                Expect.That(Id >= 0, "a lease's id is chosen or not");
                 writer.I64(Id);
-                Invariant.Holds(On.Length <= MaxScopes, "a lease's scopes are within their limit");
+                Expect.That(On.Length <= MaxScopes, "a lease's scopes are within their limit");
                 writer.U8((byte)On.Length);
                 foreach (var scope in On)
                 {

@@ -61,11 +61,8 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(
-                Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
-                "a lease is there or new"
-            );
-            Invariant.Holds(!KeyIsRevision || Key.IsEmpty, "a key that is the revision is not given");
+            Expect.That(Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 }, "a lease is there or new");
+            Expect.That(!KeyIsRevision || Key.IsEmpty, "a key that is the revision is not given");
             writer.Flag(KeyIsRevision);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span, minLength: KeyIsRevision ? 0 : 1);

@@ -75,7 +75,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(Limit >= 1, "a range's limit is within its limits");
+            Expect.That(Limit >= 1, "a range's limit is within its limits");
             writer.WriteFlags(KeysOnly, CountOnly, Descending);
             writer.WriteTable(Table);
             writer.WriteKey(Start.Span, minLength: 0);

@@ -62,13 +62,13 @@ public abstract partial record Operation
 
             if (Lease is { } lease)
             {
-                Invariant.Holds(lease >= 0, "a lease is none or one");
+                Expect.That(lease >= 0, "a lease is none or one");
                 writer.I64(lease);
             }
 
             if (TtlMs > 0)
             {
-                Invariant.Holds(Lease == 0, "a lease is there or new");
+                Expect.That(Lease == 0, "a lease is there or new");
                 writer.I64(TtlMs);
             }
         }

@@ -45,7 +45,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
     /// </summary>
     public void BeginAfterGap(in AppliedPosition before, long revision)
     {
-        Invariant.Holds(revision > before.Revision, "revisions never go back");
+        Expect.That(revision > before.Revision, "revisions never go back");
         Begin(before with { Revision = revision - 1 }, new(revision, before.Term, before.Index, before.Time));
         _changes.MarkRaised();
     }

@@ -56,7 +56,7 @@ public sealed class ReplicaEntry
 
     /// <summary>Reads the changes one after the other.</summary>
     /// <param name="each">Called with the kind, key and value of each change.</param>
-    /// <exception cref="InvariantException">The entry is damaged, or in an unknown format.</exception>
+    /// <exception cref="ExpectationException">The entry is damaged, or in an unknown format.</exception>
     public static void Read(ReadOnlySpan<byte> entry, ReplicaChangeReader each)
     {
         var reader = new SpanReader(entry, "entry of the copies' log");

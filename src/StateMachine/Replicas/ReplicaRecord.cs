@@ -102,7 +102,7 @@ public static partial class ReplicaRecord
 
     /// <summary>Reads a record of any kind. Unlike <c>TryRead</c>, it does not look into the contents.</summary>
     /// <param name="record">The record, of which the contents are slices. Empty for an unknown row.</param>
-    /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
+    /// <exception cref="ExpectationException">The record is damaged, or in an unknown format.</exception>
     public static RowVersions Read(ReadOnlyMemory<byte> record)
     {
         if (record.IsEmpty)
@@ -144,7 +144,7 @@ public static partial class ReplicaRecord
     }
 
     /// <summary>The stamp and the bytes of each branch of a record; none for the kinds without branches.</summary>
-    /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
+    /// <exception cref="ExpectationException">The record is damaged, or in an unknown format.</exception>
     internal static List<(Stamp Stamp, ReadOnlyMemory<byte> Bytes)> BranchesOf(ReadOnlyMemory<byte> record) =>
         record.Span is [Format, Branched, ..] ? MergedRowCodec.SliceBranches(record[HeadLength..]) : [];
 
@@ -154,8 +154,6 @@ public static partial class ReplicaRecord
     {
         try
         {
-            // Outside this scope, an InvariantException ends the process before it can be caught.
-            using var tolerance = Invariant.Tolerate();
             var row = Read(record);
             // Each branch has its own expiry, in its head (its metadata). Give the row's single version the latest of
             // them. That also decodes the head of every branch, so a damaged one is detected here.
@@ -166,7 +164,8 @@ public static partial class ReplicaRecord
 
             return row.Versions.All(IsReadable) ? row : null;
         }
-        catch (Exception damaged) when (damaged is InvariantException or InvalidOperationException or ArgumentException)
+        catch (Exception damaged)
+            when (damaged is ExpectationException or InvalidOperationException or ArgumentException)
         {
             return null;
         }

@@ -104,11 +104,11 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         };
 
     /// <summary>Reads the content of a version that is no delete.</summary>
-    /// <exception cref="InvariantException">The content is damaged.</exception>
+    /// <exception cref="ExpectationException">The content is damaged.</exception>
     public static ReplicaValue Read(ReadOnlyMemory<byte> content)
     {
         var span = content.Span;
-        Invariant.Holds(IsReadable(span), "a version of a leaderless row has a head");
+        Expect.That(IsReadable(span), "a version of a leaderless row has a head");
         if (span[0] == Headless)
         {
             return new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, content);

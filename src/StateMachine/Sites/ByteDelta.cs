@@ -57,7 +57,7 @@ internal static class ByteDelta
     }
 
     /// <summary>Builds the target, whose length is known.</summary>
-    /// <exception cref="InvariantException">The steps are malformed.</exception>
+    /// <exception cref="ExpectationException">The steps are malformed.</exception>
     public static byte[] Apply(ReadOnlySpan<byte> source, ReadOnlySpan<byte> steps, int targetLength)
     {
         var target = new byte[targetLength];

@@ -32,7 +32,7 @@ public sealed class RecordDelta
     private readonly ReadOnlyMemory<byte> _steps;
 
     /// <summary>Decodes a delta.</summary>
-    /// <exception cref="InvariantException">It is malformed.</exception>
+    /// <exception cref="ExpectationException">It is malformed.</exception>
     public RecordDelta(ReadOnlyMemory<byte> delta)
     {
         var reader = new SpanReader(delta.Span, "delta of a record");
@@ -73,7 +73,7 @@ public sealed class RecordDelta
 
     /// <summary>Rebuilds the record with the help of an earlier record of the row.</summary>
     /// <returns>Null if that one does not have the base.</returns>
-    /// <exception cref="InvariantException">The delta or the earlier record is malformed.</exception>
+    /// <exception cref="ExpectationException">The delta or the earlier record is malformed.</exception>
     public byte[]? TryApplyTo(ReadOnlyMemory<byte> earlier)
     {
         foreach (var (_, branch) in BranchesOf(earlier))

@@ -155,7 +155,7 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
             : ToArray();
 
     /// <summary>Decodes a record. <see cref="Sender"/> is skipped; <see cref="SenderOf"/> reads it.</summary>
-    /// <exception cref="InvariantException">The record is malformed.</exception>
+    /// <exception cref="ExpectationException">The record is malformed.</exception>
     public static SharedRecord Read(ReadOnlyMemory<byte> record) =>
         ReadWithoutVersions(record, out var versions) with
         {
@@ -166,7 +166,7 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
     public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> record) => ReadWithoutVersions(record, out _).Key;
 
     /// <summary>Whether two records have the same expiries, and the same bytes for their versions.</summary>
-    /// <exception cref="InvariantException">A record is malformed.</exception>
+    /// <exception cref="ExpectationException">A record is malformed.</exception>
     public static bool AreSame(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other)
     {
         var expiries = ReadWithoutVersions(one, out var versions).Expiries;

@@ -100,7 +100,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     }
 
     /// <summary>Reads a list. The records are slices of it.</summary>
-    /// <exception cref="InvariantException">The list is malformed.</exception>
+    /// <exception cref="ExpectationException">The list is malformed.</exception>
     public static IEnumerable<SiteChange> ReadAll(ReadOnlyMemory<byte> list)
     {
         var table = "";

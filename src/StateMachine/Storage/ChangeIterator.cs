@@ -155,7 +155,7 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>Moves to the next change of the current transaction; false after the last.</summary>
     public bool NextChange()
     {
-        Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
+        Expect.That(Revision > 0, "the iterator is positioned on a transaction");
 
         // Inside a cleared range, return its next row. After its last one, continue with the change behind the range.
         if (_rowsOfRange is not null)
@@ -194,7 +194,7 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>Goes back before the current transaction's first change.</summary>
     public void Rewind()
     {
-        Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
+        Expect.That(Revision > 0, "the iterator is positioned on a transaction");
         CloseRange();
         _nextOffset = ChangeList.HeaderLength;
     }
@@ -212,7 +212,7 @@ internal sealed class ChangeIterator : IChangeIterator
         var row = _history.FindReplaced(StoredKey, _previousRevision, Revision)
             ? ReadFromHistory()
             : ReadCurrent(_previousRevision, out _);
-        Invariant.Holds(
+        Expect.That(
             row is not null || Revision <= _view.Floor,
             "a version that a change superseded is kept as long as the change"
         );
@@ -243,7 +243,7 @@ internal sealed class ChangeIterator : IChangeIterator
         var row =
             ReadCurrent(Revision, out var current)
             ?? (_history.FindWritten(StoredKey, current, Revision) ? ReadFromHistory() : null);
-        Invariant.Holds(
+        Expect.That(
             row is not null || Revision <= _view.Floor,
             "a version that a change wrote is kept as long as the change"
         );

@@ -59,7 +59,7 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         _lookups = MaxLookups;
         _cursor?.Dispose();
         _cursor = view.OpenCursor(Family.Changes, from: key, to: []);
-        Invariant.Holds(
+        Expect.That(
             _cursor.First() && new ChangeReader(_cursor.Value).Count == 0,
             "the change log has every revision that was not skipped"
         );

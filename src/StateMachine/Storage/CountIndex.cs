@@ -110,11 +110,9 @@ internal sealed class CountIndex
         using var runs = new Cursor(database, Family.Meta, snapshot: 0, prefix, CountRun.EndOfPrefix(prefix));
         try
         {
-            // Outside this scope, a violated invariant would end the node before it could be caught.
-            using var tolerance = Invariant.Tolerate();
             return CountRun.Cover(runs, long.MaxValue);
         }
-        catch (InvariantException)
+        catch (ExpectationException)
         {
             return null;
         }

@@ -95,7 +95,7 @@ internal sealed record CountRun(long Start, long End)
         for (; end > 0; end = cover[^1].Start)
         {
             var isThere = runs.AtOrAfter(NameOf(RunPrefix, end)) && SpanOf(runs.Key).End == end;
-            Invariant.Holds(isThere, "the count index has a run before each of its runs");
+            Expect.That(isThere, "the count index has a run before each of its runs");
             cover.Add(Read(runs.Key, runs.Value));
         }
 

@@ -242,7 +242,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     private void Check(long revision)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        Invariant.Holds(revision <= view.Position.Revision, "a revision that is read is in the view");
-        Invariant.Holds(revision >= view.Floor, "a revision that is read has not been compacted");
+        Expect.That(revision <= view.Position.Revision, "a revision that is read is in the view");
+        Expect.That(revision >= view.Floor, "a revision that is read has not been compacted");
     }
 }

@@ -106,7 +106,7 @@ internal readonly ref struct RowRecord
     /// <summary>Reads only the revision, for a scan that skips most versions.</summary>
     public static long RevisionOf(ReadOnlySpan<byte> record)
     {
-        Invariant.Holds(record.Length >= TombstoneLength && record[0] == Format, "a row record is of a known format");
+        Expect.That(record.Length >= TombstoneLength && record[0] == Format, "a row record is of a known format");
         // The revision follows the format and the flags.
         return BinaryPrimitives.ReadInt64LittleEndian(record[2..]);
     }

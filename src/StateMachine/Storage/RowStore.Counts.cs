@@ -87,11 +87,9 @@ public sealed partial class RowStore
             seen = Volatile.Read(ref _indexRequests);
             try
             {
-                // Without this, a failed invariant would end the process before it could be caught below.
-                using var tolerance = Invariant.Tolerate();
                 _ = IndexCounts(minRevision: 0, CancellationToken.None);
             }
-            catch (Exception failed) when (failed is StorageException or InvariantException)
+            catch (Exception failed) when (failed is StorageException or ExpectationException)
             {
                 // Counts scan the rows meanwhile. The next entry or sweep hits the same failure, and reports it.
             }

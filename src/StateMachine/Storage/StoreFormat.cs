@@ -129,11 +129,9 @@ internal static class StoreFormat
 
         try
         {
-            // Outside this scope an InvariantException would end the process before it could be caught.
-            using var tolerance = Invariant.Tolerate();
             return read(record.Bytes);
         }
-        catch (InvariantException damage)
+        catch (ExpectationException damage)
         {
             throw new StorageException(database.Folder, StorageFault.Corrupt, damage.Message, damage);
         }

@@ -28,8 +28,6 @@ public sealed record StoreSurvey(
         var database = StoreCheckpoint.OpenReadOnly(Path.GetFullPath(folder));
         try
         {
-            // A broken invariant normally ends the process. Here it means damaged data, and is caught below.
-            using var tolerance = Invariant.Tolerate();
             var sizes = new List<TableRows>();
             var cleared = ClearedRanges.Read(database);
             Scan(database, Family.Rows, (key, value) => Count(sizes, cleared, key, value), stop);
@@ -58,7 +56,7 @@ public sealed record StoreSurvey(
                 versions
             );
         }
-        catch (InvariantException damage)
+        catch (ExpectationException damage)
         {
             throw new StorageException(database.Folder, StorageFault.Corrupt, damage.Message, damage);
         }
@@ -88,7 +86,7 @@ public sealed record StoreSurvey(
         ReadOnlySpan<byte> value
     )
     {
-        Invariant.Holds(!RowRecord.Read(value).IsTombstone, "a removed row is in history alone");
+        Expect.That(!RowRecord.Read(value).IsTombstone, "a removed row is in history alone");
         // Skip a row that a range delete has removed, but that has not been moved into history yet.
         if (cleared.RevisionOf(key, RowRecord.RevisionOf(value)) > 0)
         {

@@ -87,7 +87,7 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
     }
 
     /// <summary>Decodes a delta.</summary>
-    /// <exception cref="InvariantException">The content is invalid.</exception>
+    /// <exception cref="ExpectationException">The content is invalid.</exception>
     public static ProgressDelta Read(ReadOnlySpan<byte> content)
     {
         var reader = new SpanReader(content, "delta of a subscription's progress");
@@ -156,7 +156,7 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
         WriteVarint(writer, Changed.RowsAt);
         WriteVarint(writer, Changed.LastClaim);
         WriteVarint(writer, Changed.FailingSince);
-        writer.Text(Changed.Pause ?? "", MaxReasonLength, "a reason is a sentence");
+        writer.Message(Changed.Pause ?? "", MaxReasonLength);
 
         // This writes the LaneRule, and then the parked lanes.
         Changed.WriteParked(writer);

@@ -87,7 +87,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     }
 
     /// <summary>Decodes a progress record.</summary>
-    /// <exception cref="InvariantException">The record is invalid.</exception>
+    /// <exception cref="ExpectationException">The record is invalid.</exception>
     public static SubscriptionProgress Read(ProgressRecord record)
     {
         var reader = new SpanReader(record.Content.Span, "subscription's progress");
@@ -131,7 +131,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         writer.I64(RowsAt);
         writer.I64(LastClaim);
         writer.I64(FailingSince);
-        writer.Text(Pause ?? "", MaxReasonLength, "a reason is a sentence");
+        writer.Message(Pause ?? "", MaxReasonLength);
         if (!Parked.IsEmpty)
         {
             WriteParked(writer);

@@ -13,7 +13,7 @@ internal static class ClearingCodec
 {
     public static void Write(ByteWriter writer, Clearing clearing)
     {
-        Invariant.Holds(clearing.Table[0] != '$', "system tables are not cleared");
+        Expect.That(clearing.Table[0] != '$', "system tables are not cleared");
         writer.WriteTable(clearing.Table);
         writer.WriteKey(clearing.Range.Start.Span, minLength: 0);
         writer.WriteKey(clearing.Range.End.Span, minLength: 0);

@@ -96,7 +96,7 @@ internal static class ConditionEvaluation
             ConditionSubject.Lease => Holds(metadata.Lease, condition),
             ConditionSubject.RevisionIn => HasRevisionIn(metadata, condition.Operand.Span)
                 == (condition.Comparison == Comparison.Equal),
-            _ => throw new InvariantException($"unknown subject {condition.Subject}"),
+            _ => throw Expect.Unhandled(condition.Subject),
         };
     }
 
@@ -131,7 +131,7 @@ internal static class ConditionEvaluation
     /// </summary>
     private static bool HasAmount(Condition condition, Row? row)
     {
-        Invariant.Holds(DecimalText.TryParse(condition.Operand.Span, out var operand), "an amount is a number");
+        Expect.That(DecimalText.TryParse(condition.Operand.Span, out var operand), "an amount is a number");
         return DecimalText.TryParse(row is null ? "0"u8 : row.Value.Span, out var found)
             ? Comparisons.Holds(found.CompareTo(operand), condition.Comparison)
             : condition.Comparison == Comparison.NotEqual;

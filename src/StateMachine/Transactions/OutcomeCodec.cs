@@ -67,7 +67,7 @@ public static class OutcomeCodec
                 writer.U8((byte)failed.Kind);
                 writer.U32((uint)failed.Operation);
                 writer.Flag(failed.InElse);
-                writer.Text(failed.Detail, ushort.MaxValue, "a failure is told in a few words");
+                writer.Message(failed.Detail);
                 break;
             case Outcome.Fenced fenced:
                 writer.Text(fenced.Lock, FieldLimits.MaximumKeyLength, "a lock's name is within its limits");
@@ -79,7 +79,7 @@ public static class OutcomeCodec
     }
 
     /// <summary>Reads an outcome.</summary>
-    /// <exception cref="InvariantException">It is damaged, or a newer version of this code wrote it.</exception>
+    /// <exception cref="ExpectationException">It is damaged, or a newer version of this code wrote it.</exception>
     public static Outcome Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new SpanReader(bytes, "outcome");
@@ -116,7 +116,7 @@ public static class OutcomeCodec
             Outcome.Transacted => Kind.Transacted,
             Outcome.Failed => Kind.Failed,
             Outcome.Fenced => Kind.Fenced,
-            _ => throw new InvariantException($"no encoding for {outcome.GetType().Name}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     private static Outcome.Transacted ReadTransacted(scoped ref SpanReader reader, long revision)

@@ -28,7 +28,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
 
     /// <summary>The outcome, available after the last step.</summary>
     public Outcome Outcome =>
-        _outcome ?? throw new InvariantException("a transaction has an outcome when its last step is done");
+        _outcome ?? throw new ExpectationException("a transaction has an outcome when its last step is done");
 
     /// <summary>The number of rows that its ranges have scanned.</summary>
     public long RowsScanned => _allowance.RowsScanned;
@@ -118,7 +118,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
             Operation.Get get => [Get(get)],
             Operation.Range { CountOnly: true } range => Count(range),
             Operation.Range range => Range(range),
-            _ => throw new InvariantException($"{operation.GetType().Name} is no read"),
+            _ => throw new ExpectationException($"{operation.GetType().Name} is no read"),
         };
 
     private OperationResult.Got Get(Operation.Get get)

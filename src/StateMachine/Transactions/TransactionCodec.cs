@@ -65,15 +65,15 @@ internal static class TransactionCodec
 
     public static void Write(ByteWriter writer, Transaction transaction)
     {
-        Invariant.Holds(
+        Expect.That(
             transaction.Requires.Length <= Transaction.MaximumRequirements,
             "a transaction's requirements are within their limit"
         );
-        Invariant.Holds(
+        Expect.That(
             transaction.If.Length <= Transaction.MaximumOperations,
             "a transaction's conditions are within their limit"
         );
-        Invariant.Holds(
+        Expect.That(
             transaction.Then.Length + transaction.Else.Length <= Transaction.MaximumOperations,
             "a transaction's operations are within their limit"
         );
@@ -81,7 +81,7 @@ internal static class TransactionCodec
         foreach (var requirement in transaction.Requires)
         {
             writer.WriteTable(requirement.Table);
-            Invariant.Holds(requirement.Revision >= 0, "a required revision is none or one");
+            Expect.That(requirement.Revision >= 0, "a required revision is none or one");
             writer.I64(requirement.Revision);
         }
 

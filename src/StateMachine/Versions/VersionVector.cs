@@ -24,17 +24,14 @@ public sealed class VersionVector : IEquatable<VersionVector>
 
     /// <summary>Creates a vector from the highest write number of each origin.</summary>
     /// <param name="origins">Each origin at most once, in any order, with a number above 0.</param>
-    /// <exception cref="InvariantException">An origin is there twice, or its number is not above 0.</exception>
+    /// <exception cref="ExpectationException">An origin is there twice, or its number is not above 0.</exception>
     public static VersionVector Of(IEnumerable<(ulong Origin, long Number)> origins)
     {
         var sorted = origins.ToImmutableArray().Sort(static (one, other) => one.Origin.CompareTo(other.Origin));
         for (var at = 0; at < sorted.Length; at++)
         {
-            Invariant.Holds(sorted[at].Number > 0, "an origin numbers its writes from 1 on");
-            Invariant.Holds(
-                at == 0 || sorted[at].Origin != sorted[at - 1].Origin,
-                "an origin is once in a version vector"
-            );
+            Expect.That(sorted[at].Number > 0, "an origin numbers its writes from 1 on");
+            Expect.That(at == 0 || sorted[at].Origin != sorted[at - 1].Origin, "an origin is once in a version vector");
         }
 
         return sorted.IsEmpty ? Empty : new VersionVector(sorted);

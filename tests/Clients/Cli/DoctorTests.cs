@@ -37,6 +37,8 @@ public sealed class DoctorTests
             { "behind", "lag", "Warning", "20000 entries behind" },
             { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
             { "rolled back", "rollback", "Warning", "has seen revisions which the cluster has lost" },
+            { "bug", "errors", "Warning", "the background task 'index i of t' failed" },
+            { "old bug", "errors", "Note", "(3 in all): check failed" },
             { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
             { "for ever", "history", "Note", "grows for ever" },
             { "too much history", "history", "Warning", "more than that" },
@@ -309,6 +311,10 @@ public sealed class DoctorTests
             },
             LastWriteAt = ill == "began anew" && id != "n1" ? _now.AddDays(-5) : _now,
             LostPositionAt = ill == "rolled back" && third ? _now.AddHours(-1) : _now.AddDays(-2),
+            InternalErrors =
+                ill is "bug" or "old bug" && third
+                    ? [new("background task 'index i of t'", "check failed", _now.AddHours(ill == "bug" ? 0 : -1), 3)]
+                    : null,
             ClockSource = ill == "clock source" && third ? "hpet" : "tsc",
             Sync = ill switch
             {

@@ -111,7 +111,7 @@ public sealed class ChangeIteratorTests : IDisposable
         using var again = RowStore.Open(Store);
         Assert.Equal(2, Walk(again, new ChangePosition(2)).Count);
         using var reader = again.Read();
-        Assert.Throws<InvariantException>(() => reader.Changes(new ChangePosition(1)));
+        Assert.Throws<ExpectationException>(() => reader.Changes(new ChangePosition(1)));
     }
 
     [Fact]

@@ -66,21 +66,21 @@ public sealed class EntryCodecTests
         var entry = Entry(5, OneOfEach);
         for (var length = 0; length < entry.Length; length++)
         {
-            var failure = Assert.Throws<InvariantException>(() => Decode(entry[..length]));
+            var failure = Assert.Throws<ExpectationException>(() => Decode(entry[..length]));
             Assert.Contains("at offset", failure.Message, StringComparison.Ordinal);
         }
     }
 
     [Fact]
     public void Trailing_bytes_are_noticed() =>
-        Assert.Throws<InvariantException>(() => Decode([.. Entry(5, OneOfEach), 0]));
+        Assert.Throws<ExpectationException>(() => Decode([.. Entry(5, OneOfEach), 0]));
 
     [Fact]
     public void A_newer_format_is_rejected()
     {
         var entry = Entry(5, OneOfEach);
         entry[0] = EntryCodec.Format + 1;
-        Assert.Throws<InvariantException>(() => EntryCodec.ReadHeader(entry));
+        Assert.Throws<ExpectationException>(() => EntryCodec.ReadHeader(entry));
     }
 
     [Fact]
@@ -141,7 +141,7 @@ public sealed class EntryCodecTests
     [Theory]
     [MemberData(nameof(BeyondLimits))]
     public void Command_beyond_a_limit_is_not_encoded(Command command) =>
-        Assert.Throws<InvariantException>(() => EntryCodec.EncodeTransaction(command));
+        Assert.Throws<ExpectationException>(() => EntryCodec.EncodeTransaction(command));
 
     [Fact]
     public void A_name_that_is_no_text_is_not_encoded() =>
@@ -150,8 +150,10 @@ public sealed class EntryCodecTests
     [Fact]
     public void Malformed_transaction_is_not_composed_into_an_entry()
     {
-        Assert.Throws<InvariantException>(() => EntryCodec.ComposeEntry(RequestId.None, 1, new byte[] { 1, 0, 0, 0 }));
-        Assert.Throws<InvariantException>(() => EntryCodec.ComposeEntry(RequestId.None, -1));
+        Assert.Throws<ExpectationException>(() =>
+            EntryCodec.ComposeEntry(RequestId.None, 1, new byte[] { 1, 0, 0, 0 })
+        );
+        Assert.Throws<ExpectationException>(() => EntryCodec.ComposeEntry(RequestId.None, -1));
     }
 
     [Fact]
@@ -175,7 +177,7 @@ public sealed class EntryCodecTests
         {
             Decode(entry);
         }
-        catch (InvariantException)
+        catch (ExpectationException)
         {
             // Noticed; any other exception fails the sample.
         }

@@ -78,7 +78,7 @@ public sealed class GrowthTests
 
     [Fact]
     public void Growth_is_asked_before_a_frame_is_put_around() =>
-        Assert.Throws<InvariantException>(() =>
+        Assert.Throws<ExpectationException>(() =>
             Growth.MayGrow(
                 EntryCodec.EncodeFramed(
                     null,

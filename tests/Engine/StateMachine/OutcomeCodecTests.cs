@@ -68,24 +68,24 @@ public sealed class OutcomeCodecTests
         var bytes = OutcomeCodec.Encode(outcome);
         for (var length = 0; length < bytes.Length; length++)
         {
-            Assert.Throws<InvariantException>(() => OutcomeCodec.Decode(bytes.AsSpan(0, length)));
+            Assert.Throws<ExpectationException>(() => OutcomeCodec.Decode(bytes.AsSpan(0, length)));
         }
 
-        Assert.Throws<InvariantException>(() => OutcomeCodec.Decode([.. bytes, 0]));
+        Assert.Throws<ExpectationException>(() => OutcomeCodec.Decode([.. bytes, 0]));
     }
 
     [Fact]
     public void A_newer_format_and_an_unknown_kind_are_rejected()
     {
         var bytes = OutcomeCodec.Encode(new Outcome.Absent(1));
-        Assert.Throws<InvariantException>(() => OutcomeCodec.Decode([2, .. bytes.AsSpan(1)]));
-        Assert.Throws<InvariantException>(() => OutcomeCodec.Decode([1, 99, .. bytes.AsSpan(2)]));
+        Assert.Throws<ExpectationException>(() => OutcomeCodec.Decode([2, .. bytes.AsSpan(1)]));
+        Assert.Throws<ExpectationException>(() => OutcomeCodec.Decode([1, 99, .. bytes.AsSpan(2)]));
     }
 
     [Fact]
     public void Outcome_that_is_not_kept_is_not_encoded()
     {
-        Assert.Throws<InvariantException>(() => OutcomeCodec.Encode(new Outcome.KeyReused(1)));
-        Assert.Throws<InvariantException>(() => OutcomeCodec.Encode(new Outcome.Replayed(1, new Outcome.Absent(1))));
+        Assert.Throws<ExpectationException>(() => OutcomeCodec.Encode(new Outcome.KeyReused(1)));
+        Assert.Throws<ExpectationException>(() => OutcomeCodec.Encode(new Outcome.Replayed(1, new Outcome.Absent(1))));
     }
 }

@@ -75,8 +75,8 @@ public sealed class RowStoreCompactionTests : IDisposable
         using var view = store.Read();
         Assert.Equal(2, view.OldestRevision);
         Assert.Equal("2", Text(view.Get(Table, Bytes("a"), 2)!.Value));
-        Assert.Throws<InvariantException>(() => view.Get(Table, Bytes("a"), 1));
-        Assert.Throws<InvariantException>(() => view.Changes(new ChangePosition(1)));
+        Assert.Throws<ExpectationException>(() => view.Get(Table, Bytes("a"), 1));
+        Assert.Throws<ExpectationException>(() => view.Changes(new ChangePosition(1)));
     }
 
     [Fact]
@@ -206,7 +206,7 @@ public sealed class RowStoreCompactionTests : IDisposable
         var reader = EntryCodec.ReadTransactions(EntryCodec.ComposeEntry(new RequestId(1, 2), 3, raise));
         Assert.True(reader.Next(out var transaction));
         Assert.Equal(new Operation.Compact(41, Raises: true), Assert.Single(transaction.Transaction!.Then));
-        Assert.Throws<InvariantException>(() =>
+        Assert.Throws<ExpectationException>(() =>
             EntryCodec.EncodeTransaction(
                 Transaction.Of(
                     new Operation.Put(Table, Bytes("a"), Bytes("1"), null),

@@ -117,7 +117,7 @@ public sealed class RowStoreDurabilityTests : IDisposable
         Fill(store, 1, 3);
         var before = store.Applied;
         var entry = Entry(9, Put("x"), Put("y"));
-        Assert.Throws<InvariantException>(() => store.Apply(4, 1, entry.AsMemory(0, entry.Length - 1)));
+        Assert.Throws<ExpectationException>(() => store.Apply(4, 1, entry.AsMemory(0, entry.Length - 1)));
         Assert.Equal(before, store.Applied);
         Assert.Null(store.Value("x"));
         Fill(store, 4, 4);

@@ -120,9 +120,9 @@ public sealed class RowStorePictureTests : IDisposable
         using var store = Open();
         store.Do(Put("a"));
         using var reader = store.Read();
-        Assert.Throws<InvariantException>(() => reader.Get(Table, Bytes("a"), 2));
-        Assert.Throws<InvariantException>(() => reader.Range(Table, KeyRange.All, -1));
-        Assert.Throws<InvariantException>(() => reader.Count(Table, KeyRange.All, 2));
+        Assert.Throws<ExpectationException>(() => reader.Get(Table, Bytes("a"), 2));
+        Assert.Throws<ExpectationException>(() => reader.Range(Table, KeyRange.All, -1));
+        Assert.Throws<ExpectationException>(() => reader.Count(Table, KeyRange.All, 2));
     }
 
     private RowStore Open() => RowStore.Open(_folder.Path);

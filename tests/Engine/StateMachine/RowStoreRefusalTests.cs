@@ -107,7 +107,7 @@ public sealed class RowStoreRefusalTests : IDisposable
         using var reader = again.Read();
         Assert.Equal(2, reader.OldestRevision);
         Assert.Equal("2", Text(reader.Get(Table, Bytes("a"), 2)!.Value));
-        Assert.Throws<InvariantException>(() => reader.Get(Table, Bytes("a"), 1));
+        Assert.Throws<ExpectationException>(() => reader.Get(Table, Bytes("a"), 1));
     }
 
     private StorageException Refused(StorageFault fault)

@@ -24,7 +24,7 @@ public sealed class SpanReaderTests
         Assert.EndsWith(
             "an entry: table is no UTF-8, at offset 1",
             Assert
-                .Throws<InvariantException>(() => new SpanReader([0xFF], "an entry").Utf8Slice(1, "table").Length)
+                .Throws<ExpectationException>(() => new SpanReader([0xFF], "an entry").Utf8Slice(1, "table").Length)
                 .Message,
             StringComparison.Ordinal
         );

@@ -96,12 +96,12 @@ public sealed class StoreFormatTests : IDisposable
         var record = new byte[RowRecord.LengthOf(new RowMetadata(1, 1, 1), [], [1])];
         RowRecord.Write(record, new RowMetadata(1, 1, 1), [], [1]);
         Assert.Equal(1, RowRecord.Read(record).Metadata.Version);
-        Assert.Throws<InvariantException>(() => RowRecord.Read([2, .. record.AsSpan(1)]));
-        Assert.Throws<InvariantException>(() => RowRecord.Read([1, 4, .. record.AsSpan(2)]));
-        Assert.Throws<InvariantException>(() => RowRecord.Read([1, 3, .. record.AsSpan(2)]));
+        Assert.Throws<ExpectationException>(() => RowRecord.Read([2, .. record.AsSpan(1)]));
+        Assert.Throws<ExpectationException>(() => RowRecord.Read([1, 4, .. record.AsSpan(2)]));
+        Assert.Throws<ExpectationException>(() => RowRecord.Read([1, 3, .. record.AsSpan(2)]));
         for (var length = 0; length < record.Length - 1; length++)
         {
-            Assert.Throws<InvariantException>(() => RowRecord.Read(record.AsSpan(0, length)));
+            Assert.Throws<ExpectationException>(() => RowRecord.Read(record.AsSpan(0, length)));
         }
     }
 

@@ -93,7 +93,7 @@ public sealed class TransactionCodecTests
 
         // In an entry of format 2 it would be read by who can't.
         entry[0] = 2;
-        Assert.Throws<InvariantException>(() => EntryCodec.ReadTransactions(entry).Next(out _));
+        Assert.Throws<ExpectationException>(() => EntryCodec.ReadTransactions(entry).Next(out _));
     }
 
     [Fact]
@@ -250,7 +250,7 @@ public sealed class TransactionCodecTests
     {
         var entry = Whole();
         entry[0] = 1;
-        Assert.Throws<InvariantException>(() => Walk(entry));
+        Assert.Throws<ExpectationException>(() => Walk(entry));
     }
 
     [Fact]
@@ -259,7 +259,7 @@ public sealed class TransactionCodecTests
         var entry = Whole();
         for (var length = 0; length < entry.Length; length++)
         {
-            var failure = Assert.Throws<InvariantException>(() => Walk(entry[..length]));
+            var failure = Assert.Throws<ExpectationException>(() => Walk(entry[..length]));
             Assert.Contains("at offset", failure.Message, StringComparison.Ordinal);
         }
     }
@@ -271,10 +271,10 @@ public sealed class TransactionCodecTests
         var transaction = EntryCodec.EncodeTransaction(OneOfEach);
         byte[] longer = [.. transaction, 0];
         longer[0]++;
-        Assert.Throws<InvariantException>(() => Walk(EntryOf(1, longer)));
+        Assert.Throws<ExpectationException>(() => Walk(EntryOf(1, longer)));
         var shorter = transaction[..^1];
         shorter[0]--;
-        Assert.Throws<InvariantException>(() => Walk(EntryOf(1, shorter)));
+        Assert.Throws<ExpectationException>(() => Walk(EntryOf(1, shorter)));
     }
 
     [Fact]
@@ -297,7 +297,7 @@ public sealed class TransactionCodecTests
                     {
                         Walk(entry);
                     }
-                    catch (InvariantException)
+                    catch (ExpectationException)
                     {
                         // Noticed; any other exception fails the sample.
                     }
@@ -376,7 +376,7 @@ public sealed class TransactionCodecTests
     [Theory]
     [MemberData(nameof(BeyondLimits))]
     public void Transaction_beyond_a_limit_is_not_encoded(Transaction transaction) =>
-        Assert.Throws<InvariantException>(() => EntryCodec.EncodeTransaction(transaction));
+        Assert.Throws<ExpectationException>(() => EntryCodec.EncodeTransaction(transaction));
 
     public static TheoryData<IdempotencyOptions?, Fence[]> NoFrames =>
         new()
@@ -393,7 +393,7 @@ public sealed class TransactionCodecTests
     [Theory]
     [MemberData(nameof(NoFrames))]
     public void Malformed_frame_is_not_encoded(IdempotencyOptions? key, Fence[] fences) =>
-        Assert.Throws<InvariantException>(() =>
+        Assert.Throws<ExpectationException>(() =>
             EntryCodec.EncodeFramed(key, fences, EntryCodec.EncodeTransaction(Put("a")))
         );
 
@@ -401,7 +401,7 @@ public sealed class TransactionCodecTests
     public void A_frame_is_not_framed()
     {
         var framed = EntryCodec.EncodeFramed(null, [], EntryCodec.EncodeTransaction(Put("a")));
-        Assert.Throws<InvariantException>(() => EntryCodec.EncodeFramed(null, [], framed));
+        Assert.Throws<ExpectationException>(() => EntryCodec.EncodeFramed(null, [], framed));
         // And is not read when something else wrote it: kind, no key, no fences, then the framed one once more.
         byte[] twice =
         [
@@ -411,7 +411,7 @@ public sealed class TransactionCodecTests
             0,
             .. framed.AsSpan(4),
         ];
-        Assert.Throws<InvariantException>(() => Walk(EntryOf(1, twice)));
+        Assert.Throws<ExpectationException>(() => Walk(EntryOf(1, twice)));
     }
 
     private static byte[] Whole() =>

@@ -190,7 +190,7 @@ internal static class SimulationProcess
 
         void FailIfBroken(object? sender, FirstChanceExceptionEventArgs thrown)
         {
-            if (thrown.Exception is InvariantException broken && !Invariant.IsTolerated)
+            if (thrown.Exception is InvariantException broken)
             {
                 world.Fail($"{broken.Message}\n{Environment.StackTrace}");
             }
@@ -210,7 +210,7 @@ internal static class SimulationProcess
             _ => (nameof(ClusterSimulationTests.Tables_without_a_leader_keep_their_promises), LeaderlessRun.RunAsync),
         };
 
-    /// <summary>No fault may make a background task fail.</summary>
+    /// <summary>No fault may cause an internal error, in a request or in the background.</summary>
     private sealed class FailureLog(World world) : ILogger
     {
         public IDisposable? BeginScope<TState>(TState state)

@@ -29,17 +29,11 @@ public sealed class LintTests
     }
 
     [Fact]
-    public void Who_catches_a_broken_invariant_tolerates_it_first() =>
+    public void Code_of_requests_and_features_never_ends_the_node() =>
         Assert.Empty(
-            from source in Repository.Sources()
-            where source.Path.StartsWith("src", StringComparison.Ordinal)
-            let catches = source
-                .Text.Split('\n')
-                .Count(line =>
-                    line.Contains("catch (", StringComparison.Ordinal)
-                    && line.Contains("InvariantException", StringComparison.Ordinal)
-                )
-            where catches > source.Text.AsSpan().Count("Invariant.Tolerate()")
+            from folder in (string[])["Api", "Http", "Features", "Replication/Sites"]
+            from source in Repository.Sources($"src/Node/{folder}")
+            where source.Names("Invariant.Holds") || source.Names("InvariantException")
             select source.Path
         );
 

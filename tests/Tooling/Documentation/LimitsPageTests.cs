@@ -35,6 +35,7 @@ public sealed class LimitsPageTests
         ["digits of an `add` or a `sum`"] = DecimalText.MaximumDigits,
         ["URL"] = Dispatcher.MaxUrlLength,
         ["body of a transaction or batch"] = RequestBody.MaxLength,
+        ["tables in a transaction"] = Transaction.MaximumRequirements,
         ["operations in a transaction"] = Transaction.MaximumOperations,
         ["writes in a batch"] = BatchWrite.MaximumItems,
         ["rows of a `range` in a transaction"] = Operation.Range.MaximumLimit,

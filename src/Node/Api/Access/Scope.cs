@@ -29,7 +29,8 @@ internal sealed record Scope(string Table, string Prefix)
     {
         var slash = text.IndexOf('/', StringComparison.Ordinal);
         scope = slash < 0 ? new Scope(text, "") : new Scope(text[..slash], text[(slash + 1)..]);
-        if (TableChecks.Check("on", scope.Table) is not null)
+        // Earlier releases have stored scopes with any name that begins with $.
+        if (!SystemTables.IsSystem(scope.Table) && TableChecks.Check("on", scope.Table) is not null)
         {
             return $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/";
         }

@@ -18,7 +18,7 @@ internal sealed class TokenRevocation(string name)
                 done.Revision
             ),
             Outcome.Transacted absent => new Result.Rejected(Absent(name) with { Revision = absent.Revision }),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     /// <summary>The error for a token that does not exist.</summary>

@@ -83,7 +83,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         var reader = new ObjectReader(root);
         return new TokenRow(
             Rights.Read(root.GetProperty("role").GetString())
-                ?? throw new InvariantException("a stored token has a role"),
+                ?? throw new ExpectationException("a stored token has a role"),
             [.. on],
             [.. Convert.FromHexString(root.GetProperty("sha256").GetString()!)]
         )
@@ -103,7 +103,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     private static Scope ReadStoredScope(JsonElement text)
     {
         var error = Scope.Read(text.GetString()!, out var scope);
-        return error is null ? scope : throw new InvariantException("a stored token is for tables");
+        return error is null ? scope : throw new ExpectationException("a stored token is for tables");
     }
 
     /// <summary>Serializes the token for its row.</summary>

@@ -22,7 +22,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
                 row,
                 secret is null || request.IsReplayed ? null : $"{name}.{secret}"
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     /// <summary>

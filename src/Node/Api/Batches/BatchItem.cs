@@ -160,11 +160,11 @@ internal sealed class BatchItem : Change
                     json,
                     transacted,
                     transacted.Succeeded ? _input.Then : _input.Else,
-                    static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown")
+                    static (_, table, _, _) => throw new ExpectationException($"no rows of {table} are shown")
                 );
                 break;
             default:
-                throw new InvariantException($"no answer for {outcome}");
+                throw Expect.Unhandled(outcome);
         }
     }
 

@@ -117,7 +117,7 @@ internal static class ClusterRequests
             {
                 Outcome = ProblemOutcome.Unknown,
             },
-            _ => throw new InvariantException($"no answer for {response}"),
+            _ => throw Expect.Unhandled(response),
         };
 
     /// <summary>The error for a change of the leader that did not happen.</summary>
@@ -129,7 +129,7 @@ internal static class ClusterRequests
             {
                 Retryable = true,
             },
-            _ => throw new InvariantException($"no answer for {result}"),
+            _ => throw Expect.Unhandled(result),
         };
 
     /// <summary>The error that the leader can't be changed now, for the given reason.</summary>
@@ -148,6 +148,6 @@ internal static class ClusterRequests
             MembershipRejection.TooManyMembers => ProblemCode.TooManyMembers,
             MembershipRejection.NobodyToLead => ProblemCode.LeaderNotChanged,
             MembershipRejection.MembersTooOld => ProblemCode.NotSupported,
-            _ => throw new InvariantException($"no problem for {rejection}"),
+            _ => throw Expect.Unhandled(rejection),
         };
 }

@@ -28,6 +28,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
+    private readonly ObjectFailures _failures = new("index", node.Time);
     private Task _running = Task.CompletedTask;
 
     // The sweeps in progress, by the id of their index.
@@ -50,26 +51,14 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         Dictionary<long, Sweep> sweeps = [];
         foreach (var (table, index) in FindUnfinished())
         {
-            // Move to a thread for long reads at once: even the first row may follow any number of removed ones.
-            var pace = new Pace(node.LongReads);
-            await pace.YieldAsync(cancellation);
-            var sweep = _sweeps.GetValueOrDefault(index.Id) ?? new Sweep(index.StaleAt, Next: default);
-            var step =
-                index.State == IndexState.Building
-                    ? NextBuildStep(table, index)
-                    : NextSweepStep(table, index, ref sweep);
-            await pace.EndAsync();
-
-            // A step of a sweep that has found nothing to remove needs no log entry, unless it ends the sweep.
-            if (step is { Keys.IsEmpty: true, IsLast: false } || await ProposeAsync(step, cancellation))
+            var name = $"{index.Name} of {table}";
+            try
             {
-                hasProgress = true;
-
-                // Remember where an unfinished sweep continues. After a failed step, it starts from the beginning.
-                if (step is { StaleAt: > 0, IsLast: false })
-                {
-                    sweeps[index.Id] = sweep;
-                }
+                hasProgress |= !_failures.IsPaused(name) && await StepAsync(table, index, sweeps, cancellation);
+            }
+            catch (Exception failure) when (TaskFailures.IsContained(failure))
+            {
+                _ = _failures.Report(name, failure);
             }
         }
 
@@ -93,6 +82,42 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         {
             cancellation.ThrowIfCancellationRequested();
         }
+    }
+
+    private async Task<bool> StepAsync(
+        string table,
+        TableIndex index,
+        Dictionary<long, Sweep> sweeps,
+        CancellationToken cancellation
+    )
+    {
+        // Move to a thread for long reads at once: even the first row may follow any number of removed ones.
+        var pace = new Pace(node.LongReads);
+        await pace.YieldAsync(cancellation);
+        var sweep = _sweeps.GetValueOrDefault(index.Id) ?? new Sweep(index.StaleAt, Next: default);
+        Operation.StepIndex step;
+        try
+        {
+            step =
+                index.State == IndexState.Building
+                    ? NextBuildStep(table, index)
+                    : NextSweepStep(table, index, ref sweep);
+        }
+        finally
+        {
+            await pace.EndAsync();
+        }
+
+        // A step of a sweep that has found nothing to remove needs no log entry, unless it ends the sweep.
+        var isDone = step is { Keys.IsEmpty: true, IsLast: false } || await ProposeAsync(step, cancellation);
+
+        // Remember where an unfinished sweep continues. After a failed step, it starts from the beginning.
+        if (isDone && step is { StaleAt: > 0, IsLast: false })
+        {
+            sweeps[index.Id] = sweep;
+        }
+
+        return isDone;
     }
 
     private List<(string Table, TableIndex Index)> FindUnfinished()

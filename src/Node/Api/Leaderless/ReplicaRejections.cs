@@ -196,7 +196,7 @@ internal static class ReplicaRejections
             {
                 Retryable = true,
             },
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     /// <summary>

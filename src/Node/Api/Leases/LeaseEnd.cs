@@ -35,6 +35,6 @@ internal sealed class LeaseEnd(long id) : Write
                 outcome.Revision,
                 ended.Rows
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -45,6 +45,6 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
                 lease.Id,
                 lease.TtlMs
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -118,7 +118,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// </summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
-        Invariant.Holds(outcome is Outcome.Transacted { Results.Length: 1 }, "a lock is taken by one operation");
+        Expect.That(outcome is Outcome.Transacted { Results.Length: 1 }, "a lock is taken by one operation");
         switch (((Outcome.Transacted)outcome).Results[0])
         {
             case OperationResult.LockHeld held:
@@ -128,7 +128,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             case OperationResult.LockQueued queued:
                 return new Result.Pending(WaitAsync(queued));
             default:
-                throw new InvariantException($"no answer for {outcome}");
+                throw Expect.Unhandled(outcome);
         }
     }
 

@@ -58,7 +58,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
                     }
                 );
             default:
-                throw new InvariantException($"no answer for {outcome}");
+                throw Expect.Unhandled(outcome);
         }
     }
 

@@ -39,6 +39,11 @@ internal static class WritePath
                     decision = await Proposals.DecideAsync(request, write, key: null, deadline);
                 }
 
+                if (RequestVariants.MustStore(request, decision))
+                {
+                    await RequestVariants.StoreAsync(request, deadline);
+                }
+
                 if (decision.Proposal is not Proposal.NotLeader)
                 {
                     await FinishAsync(request, write.ResultOf(request, decision));
@@ -92,10 +97,12 @@ internal static class WritePath
 
         /// <summary>
         /// The transaction with its idempotency key; null if the leader needs the whole request. It does if only it can
-        /// build the transaction, or if the write must be rejected unless an outcome is stored under its key.
+        /// build the transaction, if it must store a variant, or if the write must be rejected unless an outcome is
+        /// stored under its key.
         /// </summary>
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
             request.RejectionUnlessReplayed is null
+            && request.Variant is null
             && !StoredBytes.AppliesTo(request)
             && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
                 ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]

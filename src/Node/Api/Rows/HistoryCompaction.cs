@@ -125,7 +125,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
                 compacted.Floor,
                 _heldBy
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     private static List<string> SubscriptionNames(NodeServices node, IRowReader rows) =>

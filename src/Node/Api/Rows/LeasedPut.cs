@@ -38,7 +38,7 @@ internal sealed class LeasedPut(
                     )
                 );
             default:
-                throw new InvariantException($"no answer for {outcome}");
+                throw Expect.Unhandled(outcome);
         }
     }
 

@@ -72,6 +72,6 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
             // After a removal in steps, the outcome is that of the last step only.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
                 new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Removed ?? 0)),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

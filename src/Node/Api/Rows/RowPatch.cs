@@ -59,6 +59,6 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
             Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 Rejections.Precondition(request.Options, rejected.Revision, RowRevisionOf(rejected))
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -51,7 +51,7 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
                 written.Version,
                 written.Lease
             )
-            : throw new InvariantException($"no answer for {outcome}");
+            : throw Expect.Unhandled(outcome);
 }
 
 /// <summary>Inserts arbitrary bytes under a UUID that the leader generates.</summary>

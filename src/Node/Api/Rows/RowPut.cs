@@ -52,6 +52,9 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         );
     }
 
+    protected override bool MayHaveCaused(Outcome first) =>
+        first is not Outcome.Transacted { Results: [OperationResult.Merged] };
+
     /// <summary>Turns the transaction's outcome into the response.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
@@ -74,7 +77,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
                         : Rejections.Precondition(request.Options, rejected.Revision, currentRevision)
                 );
             default:
-                throw new InvariantException($"no answer for {outcome}");
+                throw Expect.Unhandled(outcome);
         }
     }
 

@@ -48,6 +48,6 @@ internal sealed class RowTouch(string table, byte[] key, long ttlMs) : TableWrit
                     ? Rejections.Absent(rejected.Revision)
                     : Rejections.Precondition(request.Options, rejected.Revision, RowRevisionOf(rejected))
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -34,6 +34,6 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
             Outcome.Rejected rejected => new Result.Rejected(
                 Rejections.Precondition(request.Options, rejected.Revision, rejected.RowRevision)
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

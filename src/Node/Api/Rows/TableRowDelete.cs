@@ -27,6 +27,9 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, table, delete.Key);
 
+    protected override bool MayHaveCaused(Outcome first) =>
+        first is not Outcome.Transacted { Results: [OperationResult.Merged] };
+
     public override Plan Prepare(RequestContext request) =>
         HasLeader(request) == false
             ? Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true })

@@ -38,7 +38,7 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             {
                 Withdrawn = [.. withdrawn],
             }
-            : throw new InvariantException($"a stored issuer is valid, but {fault.Path} {fault.Detail}");
+            : throw new ExpectationException($"a stored issuer is valid, but {fault.Path} {fault.Detail}");
     }
 
     /// <summary>The issuer after a fetch. A failed fetch leaves the known keys.</summary>

@@ -95,7 +95,7 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
                     Revision = outcome.Revision,
                 }
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }
 
@@ -114,6 +114,6 @@ internal sealed class IssuerDeletion(string name)
                 outcome.Revision
             ),
             Outcome.Transacted => new Result.Rejected(Issuer.Absent(name) with { Revision = outcome.Revision }),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -61,6 +61,12 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         );
     }
 
+    protected override bool MayHaveCaused(Outcome first) =>
+        first
+            is Outcome.Transacted { Results: [OperationResult.Merged or OperationResult.Ranged] }
+                or Outcome.Failed
+                or Outcome.Fenced;
+
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         // The request's condition has failed, and the transaction has read the row instead. Revision 0 means no row.
@@ -72,7 +78,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
 
         if (outcome is not Outcome.Transacted { Succeeded: true } done)
         {
-            throw new InvariantException($"no answer for {outcome}");
+            throw Expect.Unhandled(outcome);
         }
 
         if (value is null)

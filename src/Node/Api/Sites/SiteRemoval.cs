@@ -29,7 +29,7 @@ internal sealed class SiteRemoval(string name)
                 done
             ),
             Outcome.Transacted absent => new Result.Rejected(Absent(name) with { Revision = absent.Revision }),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     /// <summary>The error for an unknown site.</summary>

@@ -35,7 +35,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
     {
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written, ..] } done)
         {
-            throw new InvariantException($"no answer for {outcome}");
+            throw Expect.Unhandled(outcome);
         }
 
         // Let the links see the change at once.

@@ -71,7 +71,7 @@ internal sealed class TableJoin(string site, string table) : Write
                     $"{table} has joined another site's table meanwhile; nothing was done"
                 )
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     private bool IsAdvertisedByAnySite(RequestContext request, IRowReader rows) =>

@@ -88,6 +88,12 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return null;
         }
 
+        // Holding the writes would give the definition another version, which callers who share a table don't expect.
+        if (_patched is null && checks.All(static check => check.Error is null || check.OnlyLimitsSum))
+        {
+            return await PassAsync(patches: false, deadline);
+        }
+
         // A table that is shared with other clusters (sites) can't be patched, because that would undo their concurrent
         // writes. TablePut gives it only checks without an Error, so here some row needs a patch.
         if (!table.Definition.Sites.IsEmpty)

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
@@ -11,7 +12,8 @@ internal static class TableChecks
 {
     /// <summary>Checks that a table's name is valid.</summary>
     public static Problem? Check(string field, string table) =>
-        SystemTables.IsSystem(table) || TableNames.IsValid(table)
+        (SystemTables.IsSystem(table) && Encoding.UTF8.GetByteCount(table) <= FieldLimits.MaximumTableLength)
+        || TableNames.IsValid(table)
             ? null
             : Problem.Malformed(field, $"{field} is not a valid table name: {TableNames.Form}");
 

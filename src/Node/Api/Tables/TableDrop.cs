@@ -65,7 +65,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
             Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 TableRejection.Of(request, rejected)
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     /// <summary>

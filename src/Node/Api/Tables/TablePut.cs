@@ -89,7 +89,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             if (rejection is null && WantsPlacement(request, requested, voters: leaderless.Replicas))
             {
                 rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
-                _mayPlace = rejection is null && HasPlacedTableIdsLeft(request.Node);
+                var hasId = RequestRouter.Find(request.Node, table) is not null || HasPlacedTableIdsLeft(request.Node);
+                _mayPlace = rejection is null && hasId;
             }
 
             // TooNew means that some members are too old. The write then continues without placement.
@@ -170,6 +171,14 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
         // When the sharing ends, the columns keep their merge rules.
         definition = SharingChange.RetainMergeRules(rows, existing?.Definition, definition);
+        if (
+            PreconditionHolds(request, existing)
+            && MergeDefinition.CheckNewSums(existing?.Definition, definition, checks) is { } sumError
+        )
+        {
+            return Plan.Reject(TableConflict(sumError));
+        }
+
         var now = UnixTime.ToMicroseconds(request.Node.Time.GetUtcNow());
         definition = SharingChange.RecordEnd(existing?.Definition, definition, now, isImplied: !specified.HasSites);
         var wasShared = existing is { Definition.Sites.IsEmpty: false };
@@ -415,7 +424,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             // A node without the service for such tables does not know the voters, and accepts any n.
             Voters: node?.Replicas ?? options.N ?? int.MaxValue,
             Members: _mayPlace ? node!.Placement.MembersWithWeight : 0,
-            SupportsPlacement: _mayPlace
+            SupportsPlacement: _mayPlace,
+            HasIdsLeft: HasPlacedTableIdsLeft(request.Node)
         );
         if (PlacedDefinition.Decide(found?.Definition.Leaderless, size, ref options) is { } fault)
         {
@@ -458,7 +468,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 TableRejection.Of(request, rejected)
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     protected virtual Result Defined(RequestContext request, long revision, long version)
@@ -474,21 +484,5 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
         // The built-in kv exists even before its first definition.
         return new Result.TableDefined(revision, version, Existed: table == TableNames.KeyValue, _notes);
-    }
-}
-
-/// <summary>The error for a write of a definition whose precondition does not hold.</summary>
-internal static class TableRejection
-{
-    public static Problem Of(RequestContext request, Outcome.Transacted rejected)
-    {
-        var currentRevision = rejected.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
-        return Rejections.Precondition(request.Options, rejected.Revision, currentRevision) with
-        {
-            Detail =
-                currentRevision > 0
-                    ? $"the table is at revision {currentRevision}; nothing changed"
-                    : "the table is not defined; nothing changed",
-        };
     }
 }

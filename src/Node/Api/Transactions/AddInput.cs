@@ -58,7 +58,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             // An add creates a missing row only if a row with just this column is valid.
             MustExist = !table.Definition.MayHaveOnly(column),
             // A row that is older than the column starts from the value that reads show in it.
-            Missing = table.Definition.EarlierOf(column),
+            Missing = AsOperand(table.Definition.EarlierOf(column)),
             Hides = supportsHiddenValues ? HiddenIn(table.Definition, column) : HiddenValues.None,
         };
         return CheckColumnIsNumeric(table.Definition, column);
@@ -71,6 +71,10 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         json.WriteRawValue(added.Value.Span, skipInputValidation: true);
         WriteVersion(json, revision, added.Version);
     }
+
+    /// <summary>A value that is too long for the entry is no number, so a short text fails in the same rows.</summary>
+    private static ReadOnlyMemory<byte> AsOperand(ReadOnlyMemory<byte> json) =>
+        json.Length <= Operation.Add.MaxOperandLength ? json : "\"\""u8.ToArray();
 
     private static byte[] ReadAmount(ObjectReader reader)
     {

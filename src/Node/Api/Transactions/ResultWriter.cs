@@ -38,7 +38,7 @@ internal static class ResultWriter
         RowOutput rows
     )
     {
-        Invariant.Holds(transacted.Results.Length == operations.Length, "each operation has its result");
+        Expect.That(transacted.Results.Length == operations.Length, "each operation has its result");
         json.WriteBoolean("succeeded", transacted.Succeeded);
         json.WriteNumber("revision", transacted.Revision);
         json.WriteStartArray("results");
@@ -59,7 +59,7 @@ internal static class ResultWriter
     /// </summary>
     public static void WriteSingle(Utf8JsonWriter json, Outcome.Transacted transacted, OperationInput operation)
     {
-        Invariant.Holds(transacted.Results.Length == 1 && !operation.IsRead, "it is one operation, which writes");
+        Expect.That(transacted.Results.Length == 1 && !operation.IsRead, "it is one operation, which writes");
         var result = transacted.Results[0];
 
         // WriteResult writes the member "revision" for all results but these two, so add it for them.
@@ -72,7 +72,7 @@ internal static class ResultWriter
             json,
             result,
             transacted.Revision,
-            static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown")
+            static (_, table, _, _) => throw new ExpectationException($"no rows of {table} are shown")
         );
     }
 }

@@ -50,7 +50,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
-        if (Bind(request, input, rows, out var transaction) is { } problem)
+        if ((Bind(request, input, rows, out var transaction) ?? CheckTableCount(transaction)) is { } problem)
         {
             return Plan.Reject(problem);
         }
@@ -84,6 +84,15 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public static bool DeletesRange(TransactionInput input) =>
         input.Then.Any(IsRangeDelete) || input.Else.Any(IsRangeDelete);
 
+    private static Problem? CheckTableCount(Transaction transaction) =>
+        transaction.Requires.Length <= Transaction.MaximumRequirements
+            ? null
+            : new Problem(
+                ProblemCode.TooLarge,
+                $"the transaction names more than {Transaction.MaximumRequirements} tables; nothing was done",
+                "body"
+            );
+
     private static bool IsRangeDelete(OperationInput operation) => operation is DeleteRangeInput;
 
     /// <summary>
@@ -111,7 +120,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public static Plan Prepare(RequestContext request, TransactionInput input)
     {
         using var rows = request.ReadRows();
-        return Bind(request, input, rows, out var transaction) is { } problem
+        return (Bind(request, input, rows, out var transaction) ?? CheckTableCount(transaction)) is { } problem
             ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(transaction));
     }
@@ -164,10 +173,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>
-        new Result.Transacted(
-            input,
-            outcome as Outcome.Transacted ?? throw new InvariantException($"no answer for {outcome}")
-        );
+        new Result.Transacted(input, outcome as Outcome.Transacted ?? throw Expect.Unhandled(outcome));
 
     public override string? FieldOf(Outcome.Failed failed) => FieldOf(failed, input);
 

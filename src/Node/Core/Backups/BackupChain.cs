@@ -336,15 +336,13 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         reader.OpenLeaderlessTarget = file => CreateFile(folder, file, FileMode.Create);
         try
         {
-            // A broken invariant means a malformed file here, not a bug, so it must not end the process.
-            using var tolerance = Invariant.Tolerate();
             new IncrementReplay(reader, store, target).Run();
         }
         catch (HistoryMismatchException other)
         {
             throw new BackupException($"{name} does not continue what is before it: {other.Message}");
         }
-        catch (InvariantException malformed)
+        catch (Exception malformed) when (malformed is ExpectationException or InvariantException)
         {
             throw new BackupException($"{name} holds what this version can't read: {malformed.Message}");
         }

@@ -361,7 +361,7 @@ internal sealed class ChangeCursor : IDisposable
         // A full receiver ends the slice here only between transactions. Inside one, YieldTransaction decides.
         while (Next <= end && _scanBudget > 0 && (IsInsideTransaction || !receiver.IsFull))
         {
-            Invariant.Holds(iterator.NextTransaction(), "the change log has every revision from the oldest on");
+            Expect.That(iterator.NextTransaction(), "the change log has every revision from the oldest on");
             Next = iterator.Revision;
             _scanBudget -= CostOfRecord;
 #if CHAOS

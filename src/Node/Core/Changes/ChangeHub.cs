@@ -32,7 +32,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly Interests _interests = new();
     private readonly List<Subscriber> _found = [];
     private readonly List<Subscriber> _toWake = [];
-    private readonly RenderedEvent.Renderer _renderer;
+    private RenderedEvent.Renderer _renderer;
     private readonly FairQueue<string> _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
     private readonly Task _running;
 
@@ -333,8 +333,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             if (MarkReaders(iterator))
             {
                 iterator.Rewind();
-                // Render returns null for an event that is too large to cache. Its readers get it from the store.
-                rendered = _renderer.Render(iterator) ?? RenderedEvent.TooLarge(_found);
+                // The readers of an event that is not cached get it from the store.
+                rendered = TryRender(iterator) ?? RenderedEvent.TooLarge(_found);
                 bytes += rendered.Length;
             }
 
@@ -343,6 +343,23 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
 
         return true;
+    }
+
+    /// <summary>Returns null for an event that is too large, or that fails. Only its own readers then fail.</summary>
+    private RenderedEvent? TryRender(IChangeIterator iterator)
+    {
+        try
+        {
+            return _renderer.Render(iterator);
+        }
+        catch (Exception failure) when (TaskFailures.IsContained(failure))
+        {
+            _ = TaskFailures.Current.Report("event of the change feed", OnFailure.Log, failure);
+            // The renderer may have kept a part of the event.
+            _renderer.Dispose();
+            _renderer = new RenderedEvent.Renderer(CursorSuffix, Tables);
+            return null;
+        }
     }
 
     /// <summary>

@@ -43,7 +43,7 @@ internal sealed class ChangeJson : IDisposable
             $"{{\"revision\":{revision},\"term\":{term},\"index\":{index},\"at\":\"{at:yyyy-MM-ddTHH:mm:ss.fffZ}\",\"changes\":[",
             out var written
         );
-        Invariant.Holds(fits, "four numbers fit into their buffer");
+        Expect.That(fits, "four numbers fit into their buffer");
         output.Advance(written);
     }
 
@@ -107,7 +107,7 @@ internal sealed class ChangeJson : IDisposable
             ChangeOperation.Insert => "insert"u8,
             ChangeOperation.Update => "update"u8,
             ChangeOperation.Delete => "delete"u8,
-            _ => throw new InvariantException($"no name for {operation}"),
+            _ => throw Expect.Unhandled(operation),
         };
 
     private void Begin(

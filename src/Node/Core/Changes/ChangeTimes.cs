@@ -9,7 +9,7 @@ internal static class ChangeTimes
     public static long Of(IRowReader rows, long revision)
     {
         using var iterator = rows.Changes(new ChangePosition(revision));
-        Invariant.Holds(iterator.NextTransaction(), "the change log has every revision from the oldest on");
+        Expect.That(iterator.NextTransaction(), "the change log has every revision from the oldest on");
         return iterator.Time;
     }
 }

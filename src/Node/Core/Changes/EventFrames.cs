@@ -30,7 +30,7 @@ internal static class EventFrames
                     $"id: {revision}{cursorSuffix}\nevent: change\ndata: ",
                     out written
                 );
-        Invariant.Holds(fits, "a number fits into its buffer");
+        Expect.That(fits, "a number fits into its buffer");
         output.Advance(written);
     }
 }

@@ -25,7 +25,7 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
             // A new confirmation also satisfies a bounded read, however long it takes, because it starts after the read
             // did.
             ReadConsistency.Bounded or ReadConsistency.Linearizable => ConfirmAsync(cancellation),
-            _ => throw new InvariantException($"unknown consistency {requested.Consistency}"),
+            _ => throw Expect.Unhandled(requested.Consistency),
         };
 
     /// <summary>Waits until a revision is applied here.</summary>

@@ -1,3 +1,6 @@
+using RaftCluster.Shared;
+using RaftCluster.StateMachine.Versions.Merging;
+
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
@@ -24,6 +27,13 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     /// </summary>
     public bool StartsEmpty { get; init; }
 
+    /// <summary>Whether the column stays as it is, and its numbers must only be within the limits of a sum.</summary>
+    public bool OnlyLimitsSum { get; init; }
+
+    /// <summary>Whether a JSON value is missing, no number, or a number that a sum can have.</summary>
+    public static bool FitsSum(ReadOnlySpan<byte> json) =>
+        json.IsEmpty || !ColumnKind.Number.Holds(json) || SumParts.IsWithinLimits(json);
+
     /// <summary>Whether a stored row is valid under the changed column, possibly after a patch.</summary>
     /// <param name="patch">
     /// The JSON value to patch into the row's column first: the converted value, or the JSON text <c>null</c> to remove
@@ -33,6 +43,11 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     {
         patch = null;
         var stored = row[RowFilter.Find(row.Span, After.Utf8Name)];
+        if (OnlyLimitsSum)
+        {
+            return FitsSum(stored.Span);
+        }
+
         var showsNoStoredValue = stored.IsEmpty || StartsEmpty || Before?.Shows(stored.Span) == false;
         if (showsNoStoredValue)
         {

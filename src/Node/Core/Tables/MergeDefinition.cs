@@ -58,6 +58,47 @@ internal static class MergeDefinition
             ? null
             : new ValidationError("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
 
+    /// <summary>
+    /// Checks the columns whose numbers are stored as sums from now on, because a number beyond the limits of a sum
+    /// would become 0. It adds to <paramref name="checks"/> what the existing rows must pass.
+    /// </summary>
+    /// <param name="before">The current definition; null for a new table.</param>
+    public static ValidationError? CheckNewSums(
+        TableDefinition? before,
+        TableDefinition after,
+        List<ColumnCheck> checks
+    )
+    {
+        foreach (var column in StoredSums(after).ExceptBy(StoredSums(before).Select(NameOf), NameOf))
+        {
+            var error = new ValidationError(
+                JsonPaths.Member("", column.Name),
+                "is a sum, which has at most 1,000 digits before and after the point"
+            );
+            if (
+                !ColumnCheck.FitsSum(column.ValueInOlderRows)
+                || (column.Default is ColumnDefault.Constant constant && !ColumnCheck.FitsSum(constant.Json))
+            )
+            {
+                return error with { Detail = $"{error.Detail}; its default does not fit" };
+            }
+
+            if (before is { Leaderless: null, Sites.IsEmpty: true })
+            {
+                checks.Add(new ColumnCheck(column, column, error) { OnlyLimitsSum = true });
+            }
+        }
+
+        return null;
+
+        static string NameOf(Column column) => column.Name;
+
+        static IEnumerable<Column> StoredSums(TableDefinition? table) =>
+            table is null or { IsFree: true } or { Leaderless: null, Sites.IsEmpty: true }
+                ? []
+                : table.Columns.Where(static column => column.Merge == ColumnRule.Sum);
+    }
+
     /// <summary>Whether any column has the merge rule sum.</summary>
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
 

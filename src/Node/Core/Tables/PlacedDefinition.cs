@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Core.Tables;
 /// How many of its members can be given partitions: those whose weight, their share of the partitions, is above 0.
 /// </param>
 /// <param name="SupportsPlacement">Whether every member's version supports placed tables.</param>
-internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement);
+/// <param name="HasIdsLeft">Whether its revision is low enough to be the id of a placed table.</param>
+internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement, bool HasIdsLeft = true);
 
 /// <summary>
 /// Reads and validates the settings of a placed table: a table without a leader whose rows are each stored on <c>n</c>
@@ -163,6 +164,15 @@ internal static class PlacedDefinition
             return new ValidationError(
                 path,
                 $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {RecreateAdvice}"
+            );
+        }
+
+        if (requested.N > 0 && !cluster.HasIdsLeft)
+        {
+            return new ValidationError(
+                path,
+                "can't place a table, because the cluster's revision was raised too high for the ids of partitions: "
+                    + "use \"n\":\"all\""
             );
         }
 

@@ -215,7 +215,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     }
 
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
-        throw new InvariantException("etcd's requests have no idempotency keys");
+        throw new ExpectationException("etcd's requests have no idempotency keys");
 
     private ResponseMeter CreateResponseBudget()
     {

@@ -20,7 +20,7 @@ internal static class EtcdRejections
             Result.Rejected rejected => Of(rejected.Problem),
             Result.AlreadyResponded => call.LeaderStatus!,
             Result.NotLeader => EtcdStatus.NotLeader,
-            _ => throw new InvariantException($"no status for {result}"),
+            _ => throw Expect.Unhandled(result),
         };
 
     /// <summary>The status for an outcome that the state machine rejected; null for a success.</summary>

@@ -183,7 +183,7 @@ internal static class TokenPut
             Scope scope = null!;
             var error =
                 item.ValueKind == JsonValueKind.String
-                    ? Scope.Read(item.GetString()!, out scope)
+                    ? Scope.Read(item.GetString()!, out scope) ?? TableChecks.Check("its table", scope.Table)?.Detail
                     : $"is {ColumnTypes.Describe(item)}: a string is expected";
             if (error is not null)
             {

@@ -33,6 +33,8 @@ internal sealed record NodeBody(
     [Described("The damage that the last check of its files found; null for none.")]
     [property: JsonIgnore(Condition = Never)]
         string? Damage,
+    [Described("The routes and background tasks that have most recently met a bug, since its start.")]
+        InternalErrorBody[] InternalErrors,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]
@@ -48,6 +50,13 @@ internal sealed record NodeBody(
     [Described("The two root budgets, memory and files, each followed by its pools.")] BudgetBody[] Budgets,
     [Described("The options that were specified at its start; values of secrets are (hidden).")]
         Dictionary<string, string> Options
+);
+
+internal sealed record InternalErrorBody(
+    [Described("The kind of request, or the background task.")] string Source,
+    [Described("Its last exception. The node's log has the stack.")] string Reason,
+    DateTimeOffset At,
+    [Described("How often it has failed.")] long Count
 );
 
 internal sealed record BudgetBody(

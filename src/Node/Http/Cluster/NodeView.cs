@@ -79,6 +79,10 @@ internal static class NodeView
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             LostPositionAt: TimeOf(api.SessionHistory.LostPositionAt),
             Damage: api.Diagnosis.Metrics.Consensus.Damage,
+            InternalErrors: Array.ConvertAll(
+                api.Failures.ReadRecent(),
+                static error => new InternalErrorBody(error.Source, error.Reason, error.At, error.Count)
+            ),
             Copies: ReadReplica(api),
             Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(

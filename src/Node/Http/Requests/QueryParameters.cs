@@ -125,6 +125,12 @@ internal struct QueryParameters
     public readonly (string Name, string Value)[] Remaining() =>
         _parameters is null ? [] : [.. _parameters.Select(parameter => (parameter.Name, parameter.Value))];
 
+    /// <summary>The remaining parameters whose values are not UTF-8.</summary>
+    public readonly (string Name, byte[] Bytes)[] Binary() =>
+        _parameters is null
+            ? []
+            : [.. from one in _parameters where one.Bytes is not null select (one.Name, one.Bytes!)];
+
     /// <summary>Consumes a Boolean parameter: <c>name</c>, <c>name=true</c> or <c>name=false</c>.</summary>
     /// <returns>The error; null if it is valid.</returns>
     public readonly Problem? TakeFlag(string name, out bool on)

@@ -37,6 +37,47 @@ internal static class RequestHash
 
         Append(hash, call.Request.ContentType ?? "");
         Append(hash, body);
+        return Finish(hash);
+    }
+
+    /// <summary>
+    /// The hash of the context of a resolution, and of the parameters that are not UTF-8; null without those. All
+    /// releases must agree on <see cref="Of"/>, which lacks them: see <see cref="Api.RequestVariants"/>.
+    /// </summary>
+    public static Hash128? OfVariant(Call call)
+    {
+        if (call.Options.IdempotencyKey is null)
+        {
+            return null;
+        }
+
+        var context = call.Options.Replicas?.Resolve;
+        // A binary value is hashed as an empty one. The handler has consumed it, so the query is read again.
+        QueryParameters query = default;
+        if (Array.Exists(call.HashedParameters, static parameter => parameter.Value.Length == 0))
+        {
+            _ = QueryParameters.Read(call.Target.Query, out query);
+        }
+
+        var binary = query.Binary();
+        if (context is null && binary.Length == 0)
+        {
+            return null;
+        }
+
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        Append(hash, context ?? "");
+        foreach (var (name, bytes) in binary)
+        {
+            Append(hash, name);
+            Append(hash, bytes);
+        }
+
+        return Finish(hash);
+    }
+
+    private static Hash128 Finish(IncrementalHash hash)
+    {
         Span<byte> sum = stackalloc byte[SHA256.HashSizeInBytes];
         _ = hash.GetCurrentHash(sum);
         return Hash128.Read(sum[..Hash128.Length]);

@@ -59,7 +59,7 @@ internal static class HttpCodes
             ProblemCode.NotCaughtUp => StatusCodes.Status503ServiceUnavailable,
             ProblemCode.CommitTimeout => StatusCodes.Status504GatewayTimeout,
             ProblemCode.DurabilityTimeout => StatusCodes.Status504GatewayTimeout,
-            _ => throw new InvariantException($"no status for {code}"),
+            _ => throw Expect.Unhandled(code),
         };
 
     /// <summary>A problem's code and its title.</summary>
@@ -119,7 +119,7 @@ internal static class HttpCodes
             ProblemCode.NotCaughtUp => ("not-caught-up", "This replica is not fresh enough"),
             ProblemCode.CommitTimeout => ("commit-timeout", "The commit was not confirmed in time"),
             ProblemCode.DurabilityTimeout => ("durability-timeout", "Committed, but not on every voter's disk in time"),
-            _ => throw new InvariantException($"no text for {code}"),
+            _ => throw Expect.Unhandled(code),
         };
 
     /// <summary>The name of an outcome in the API.</summary>
@@ -129,7 +129,7 @@ internal static class HttpCodes
             ProblemOutcome.NotApplied => "not-applied",
             ProblemOutcome.Applied => "applied",
             ProblemOutcome.Unknown => "unknown",
-            _ => throw new InvariantException($"no text for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 
     /// <summary>The name of a durability in the API.</summary>
@@ -139,7 +139,7 @@ internal static class HttpCodes
             Durability.Quorum => "quorum",
             Durability.All => "all",
             Durability.Leader => "leader",
-            _ => throw new InvariantException($"no text for {durability}"),
+            _ => throw Expect.Unhandled(durability),
         };
 
     /// <summary>The name of a failover mode in the API.</summary>
@@ -148,7 +148,7 @@ internal static class HttpCodes
         {
             FailoverMode.Automatic => "automatic",
             FailoverMode.Manual => "manual",
-            _ => throw new InvariantException($"no name for {mode}"),
+            _ => throw Expect.Unhandled(mode),
         };
 
     /// <summary>The name of a role in the API.</summary>
@@ -159,6 +159,6 @@ internal static class HttpCodes
             Role.Candidate => "candidate",
             Role.Leader => "leader",
             Role.Learner => "learner",
-            _ => throw new InvariantException($"no text for {role}"),
+            _ => throw Expect.Unhandled(role),
         };
 }

@@ -98,7 +98,7 @@ internal static class ResultResponses
             }
         }
 
-        throw new InvariantException($"no answer for {result}");
+        throw Expect.Unhandled(result);
     }
 
     /// <summary>Rejects a forwarded request. The header tells the forwarding node to find the leader again.</summary>

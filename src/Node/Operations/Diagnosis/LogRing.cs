@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Logging;
 
 namespace RaftCluster.Node.Operations.Diagnosis;
@@ -59,7 +60,17 @@ internal sealed class LogRing(TimeProvider time) : ILoggerProvider
             TState state,
             Exception? exception,
             Func<TState, Exception?, string> formatter
-        ) => ring.Add(LineFormatter.Format(ring.Time, logLevel, category, formatter(state, exception), exception));
+        )
+        {
+            // These lines go into support bundles. Only the node's own output has every exception's message.
+            var message = formatter(state, exception);
+            for (var cause = exception; cause is not null; cause = cause.InnerException)
+            {
+                message += $"\n{TaskFailures.ReasonOf(cause)}\n{cause.StackTrace}";
+            }
+
+            ring.Add(LineFormatter.Format(ring.Time, logLevel, category, message, exception: null));
+        }
     }
 
     private TimeProvider Time => time;

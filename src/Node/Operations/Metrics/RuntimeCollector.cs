@@ -18,7 +18,6 @@ internal sealed class RuntimeCollector : ICollector
         writer.Set(Series.PoolThreads, ThreadPool.ThreadCount);
         writer.Set(Series.PoolQueue, ThreadPool.PendingWorkItemCount);
         writer.Count(Series.LockContentions, Monitor.LockContentionCount);
-        writer.Count(Series.TaskFailures, Consensus.TaskFailures.Current.Count);
         return default;
     }
 }

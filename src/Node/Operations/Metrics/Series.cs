@@ -453,10 +453,6 @@ internal static class Series
         "raftcluster_runtime_lock_contentions_total",
         "Times that a thread had to wait for a lock of the runtime."
     );
-    public static readonly SeriesDefinition TaskFailures = Counter(
-        "raftcluster_background_task_failures_total",
-        "Unexpected exceptions in background tasks. Each one is logged."
-    );
 
     /// <summary>
     /// The metrics of the process and the runtime that the Prometheus library adds, under its own names.
@@ -478,7 +474,8 @@ internal static class Series
     public static double[] RequestBuckets => _requestBuckets;
 
     /// <summary>All metrics of the core, including those of storage and replication.</summary>
-    public static IReadOnlyList<SeriesDefinition> All => [.. _all, .. StorageSeries.All, .. ReplicationSeries.All];
+    public static IReadOnlyList<SeriesDefinition> All =>
+        [.. _all, .. FailuresCollector.All, .. StorageSeries.All, .. ReplicationSeries.All];
 
     private static SeriesDefinition Gauge(string name, string help, int maxLabelSets = 1, params string[] labels) =>
         _all.Gauge(name, help, maxLabelSets, labels);

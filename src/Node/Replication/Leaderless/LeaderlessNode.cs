@@ -54,8 +54,20 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         var gossip = new Gossip(options, nodes, Tables, _local);
         var layouts = new LayoutCache(options.Node, new PlacementRows(store, options.Log), _local);
         var guard = new FolderGuard(options, nodes, Tables, _local, gossip, layouts, logger);
-        var peers = new ReplicaPeers(nodes, guard, Tables, layouts, time, options.QueueMemory);
-        _services = new LeaderlessServices(options, Tables, _local, gossip, guard, peers, layouts, time, logger);
+        var abandoned = new AbandonedRows(options, Tables, _local, gossip, layouts);
+        var peers = new ReplicaPeers(nodes, guard, Tables, layouts, abandoned, time, options.QueueMemory);
+        _services = new LeaderlessServices(
+            options,
+            Tables,
+            _local,
+            gossip,
+            guard,
+            peers,
+            layouts,
+            abandoned,
+            time,
+            logger
+        );
 
         // Repairs, the server for other replicas, and placement. They can wake the maintenance loop, which needs them
         // and so is created later; hence the callbacks.
@@ -142,6 +154,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 
     /// <summary>This node's replica of those tables. Its <c>Current</c> is null until it is opened.</summary>
     public LocalReplicaManager Local => _local;
+
+    public LeaderlessServices Services => _services;
 
     /// <summary>Reads and writes single rows.</summary>
     public LeaderlessRows Rows { get; }

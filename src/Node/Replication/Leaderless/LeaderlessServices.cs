@@ -18,6 +18,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Guard">Detects that the replica's folder was rolled back, or is from before a recovery.</param>
 /// <param name="Peers">The connections to the other replicas.</param>
 /// <param name="Layouts">Which members own the partitions of placed tables.</param>
+/// <param name="Abandoned">Blocks this node's rows of a table that has continued without its disk.</param>
 /// <param name="Time">The clock.</param>
 /// <param name="Logger">Where operators are warned.</param>
 internal sealed record LeaderlessServices(
@@ -28,6 +29,7 @@ internal sealed record LeaderlessServices(
     FolderGuard Guard,
     ReplicaPeers Peers,
     LayoutCache Layouts,
+    AbandonedRows Abandoned,
     TimeProvider Time,
     ILogger Logger
 )
@@ -51,15 +53,13 @@ internal sealed record LeaderlessServices(
     public Witnesses Witnesses { get; } = new(Options.Node, Local, Gossip, Peers, Time);
 
     /// <summary>
-    /// Blocks and sets aside this node's rows of a table that has continued without its disk (<c>--accept-loss</c>).
-    /// </summary>
-    public AbandonedRows Abandoned { get; } = new(Options, Tables, Local, Gossip, Layouts);
-
-    /// <summary>
     /// Tracks acknowledged writes that reached no majority, so that their rows are saved if the table turns out to be
     /// dropped.
     /// </summary>
     public IsolatedWrites Isolated { get; } = new(Local, Logger);
+
+    /// <summary>Called before records are read that may be written to a replica.</summary>
+    public ReadPoint BeginRead() => new(Gossip.State.Generation, Abandoned.SetAsides);
 
     /// <summary>Reads what the background jobs derive their work from. It opens the replica.</summary>
     public JobInputs ReadJobInputs() =>

@@ -15,6 +15,7 @@ internal sealed class ReplicaPeers(
     FolderGuard guard,
     TableRouter tables,
     LayoutCache layouts,
+    AbandonedRows abandoned,
     TimeProvider time,
     MemoryBudget memory
 )
@@ -28,7 +29,7 @@ internal sealed class ReplicaPeers(
             ? queue
             : _queues.GetOrAdd(
                 (node, channel),
-                new ReplicaQueue(node, channel, nodes, guard, tables, layouts, time, memory)
+                new ReplicaQueue(node, channel, nodes, guard, tables, layouts, abandoned, time, memory)
             );
 
     /// <summary>The limit on the pages that all comparisons with a node together have in flight.</summary>

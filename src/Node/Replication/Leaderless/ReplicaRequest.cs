@@ -122,6 +122,9 @@ internal readonly record struct ReplicaRequest(
     /// <summary>Whether a read is waiting for this write as its repair, so that even a low disk accepts it.</summary>
     public bool IsAwaitedByRead => (Argument & AwaitedByReadFlag) != 0;
 
+    /// <summary>The <see cref="ReadPoint.SetAsides"/> of a write. It is not sent.</summary>
+    public int SetAsides { get; private init; }
+
     /// <summary>Its length in a frame.</summary>
     public int Length => FixedLength + StorageKey.Length + Record.Length;
 
@@ -130,10 +133,10 @@ internal readonly record struct ReplicaRequest(
         new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), Record: default);
 
     /// <summary>
-    /// Requests the merge of a record that was read in <paramref name="generation"/>, or derived from one that was.
+    /// Requests the merge of a record that was read at <paramref name="readAt"/>, or derived from one that was.
     /// </summary>
-    public static ReplicaRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, long generation) =>
-        new(ReplicaRequestKind.Write, storageKey, (ulong)generation, record);
+    public static ReplicaRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, ReadPoint readAt) =>
+        new(ReplicaRequestKind.Write, storageKey, (ulong)readAt.Generation, record) { SetAsides = readAt.SetAsides };
 
     /// <summary>Returns a copy of this write with <see cref="IsAwaitedByRead"/> set.</summary>
     public ReplicaRequest AwaitedByRead() => this with { Argument = Argument | AwaitedByReadFlag };

@@ -167,17 +167,15 @@ internal static partial class IncomingChanges
     }
 
     /// <summary>
-    /// Reports malformed bytes from another site as an error of the link, not as a broken invariant of this node.
+    /// Reports malformed bytes from another site as an error of the link, not as an internal error of this node.
     /// </summary>
     public static T Parse<T>(ReadOnlyMemory<byte> bytes, Func<ReadOnlyMemory<byte>, T> read)
     {
         try
         {
-            // Within this scope, a broken invariant throws instead of ending the process.
-            using var tolerance = Invariant.Tolerate();
             return read(bytes);
         }
-        catch (InvariantException malformed)
+        catch (ExpectationException malformed)
         {
             throw new LinkException(LinkReason.Malformed, $"its response can't be read: {malformed.Message}");
         }

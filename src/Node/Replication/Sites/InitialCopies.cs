@@ -65,7 +65,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
         var transfer =
             FindResumableTransfer(site, tables, requiredRevision)
             ?? await StartTransferAsync(site, tables, requiredRevision ?? head.Revision, stop);
-        Invariant.Holds(
+        Expect.That(
             requiredRevision is null || transfer.Revision == requiredRevision,
             "followed tables are at one revision"
         );

@@ -1,3 +1,7 @@
+using System.Net.Sockets;
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>Why the link (the replication from another site) is stalled, as a code for metrics and programs.</summary>
@@ -65,8 +69,16 @@ internal sealed class LinkException(LinkReason reason, string message) : Excepti
                 LinkReason.Unreachable,
                 $"the connection broke: {fault.GetBaseException().Message}"
             ),
+            _ when IsBug(fault) => new(LinkReason.Here, $"internal error: {TaskFailures.ReasonOf(fault)}"),
             _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
         };
+
+    /// <summary>Whether neither the network nor the other site's response explains an exception.</summary>
+    public static bool IsBug(Exception fault) =>
+        TaskFailures.IsContained(fault)
+        && fault.GetBaseException() is not LinkException
+        && fault is not (OutOfMemoryException or HttpRequestException or IOException or SocketException)
+        && fault is not (JsonException or FormatException or InvalidDataException);
 
     /// <summary>A reason's name in metrics and responses.</summary>
     public static string NameOf(LinkReason reason) =>

@@ -66,7 +66,7 @@ internal sealed partial record LocalSite
         CancellationToken stop
     )
     {
-        Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
+        Expect.That(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
 
         (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));

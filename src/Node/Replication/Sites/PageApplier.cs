@@ -52,8 +52,8 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     {
         var head = page.Head;
         var incoming = new IncomingPage(local, self, followed, deltas);
-        Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
-        Invariant.Holds(!site.IsSuspended, "a suspended link applies no page");
+        Expect.That(head.Site.Id == site.Id, "a position counts only under the id that gave it");
+        Expect.That(!site.IsSuspended, "a suspended link applies no page");
         await incoming.AddAsync(page.Changes, stop);
         site = await BufferRemainingChangesAsync(site, incoming, body, stop);
 

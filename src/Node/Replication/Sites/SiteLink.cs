@@ -36,6 +36,7 @@ internal sealed class SiteLink
     private readonly string _name;
     private readonly LocalSite _local;
     private readonly LinkCursor _cursor;
+    private readonly ObjectFailures _bugs;
     private readonly LinkStatus _status;
     private readonly PageRequests _requests;
     private readonly HeadCheck _heads;
@@ -53,6 +54,7 @@ internal sealed class SiteLink
     public SiteLink(string name, LocalSite local, SiteClient client, ComparisonSchedule schedule, ILogger log)
     {
         (_name, _local) = (name, local);
+        _bugs = new ObjectFailures("link to", local.Time);
         _cursor = new LinkCursor(local.Time);
         _status = new LinkStatus(name, local.Time, log);
         _requests = new PageRequests(name, local, client, _status);
@@ -92,8 +94,10 @@ internal sealed class SiteLink
             {
                 // Any other error is retried, so that a bad response from another site can't end the link or the node.
                 RecordFailure(failed, stop);
-                await Task.Delay(_retryPause * _failuresInRow, _local.Time, stop)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                var pause = LinkException.IsBug(failed)
+                    ? _bugs.Report(_name, failed).Pause
+                    : _retryPause * _failuresInRow;
+                await Task.Delay(pause, _local.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -76,7 +76,7 @@ internal sealed partial class SitePageBuilder
         iterator.ShowsRanges = true;
         while (!IsLogPageFull && next - from < MaxScanned && iterator.NextTransaction())
         {
-            Invariant.Holds(iterator.Revision >= next, "a page has its transactions once, and in the order of the log");
+            Expect.That(iterator.Revision >= next, "a page has its transactions once, and in the order of the log");
             // An interrupted transaction has filled the page, so it is always the last one.
             _resumeAt = AddTransaction(iterator, progress: default);
             next = iterator.Revision + 1;
@@ -112,7 +112,7 @@ internal sealed partial class SitePageBuilder
 
                 using var iterator = _rows.Changes(from.Position);
                 iterator.ShowsRanges = true;
-                Invariant.Holds(iterator.NextTransaction(), "a revision that was read stays");
+                Expect.That(iterator.NextTransaction(), "a revision that was read stays");
                 resumeAt = AddTransaction(iterator, from);
             }
 

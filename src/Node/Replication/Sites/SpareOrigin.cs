@@ -210,7 +210,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         {
             spare = SiteIds.New(self.Name);
         } while (spare == self.Id || spare == self.Origin || spare == self.UsualOrigin);
-        Invariant.Holds(SiteNames.AreOfOneSite(spare, self.Id), "a spare origin is another one of this site");
+        Expect.That(SiteNames.AreOfOneSite(spare, self.Id), "a spare origin is another one of this site");
         var since = self.SpareSince ?? rows.Position.Revision;
         return (self with { Origin = spare, SpareSince = since }).ToConditionalWrite(rows);
     }

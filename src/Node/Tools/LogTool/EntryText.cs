@@ -16,7 +16,7 @@ internal static class EntryText
     private const int MaxTransactionsDisplayed = 3;
 
     /// <summary>Describes an entry in a few words.</summary>
-    /// <exception cref="InvariantException">The entry is malformed.</exception>
+    /// <exception cref="ExpectationException">The entry is malformed.</exception>
     public static string Of(ReadOnlySpan<byte> entry)
     {
         var text = new StringBuilder();
@@ -37,7 +37,7 @@ internal static class EntryText
     }
 
     /// <summary>Writes everything but the row values into an open JSON object.</summary>
-    /// <exception cref="InvariantException">The entry is malformed; nothing was written.</exception>
+    /// <exception cref="ExpectationException">The entry is malformed; nothing was written.</exception>
     public static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> entry)
     {
         // Decode it all once first, so that a malformed entry throws before any JSON is written.

@@ -17,15 +17,13 @@ internal static class Malformed
 
         try
         {
-            // Within this scope, a broken invariant throws instead of ending the process. Reading all transactions is
-            // the check, so they are discarded.
-            using var tolerance = Invariant.Tolerate();
+            // Reading all transactions is the check, so they are discarded.
             var reader = EntryCodec.ReadTransactions(entry.Payload.Span);
             while (reader.Next(out _)) { }
 
             return null;
         }
-        catch (InvariantException malformed)
+        catch (ExpectationException malformed)
         {
             return $"a command that can't be decoded: {malformed.Message}";
         }

@@ -124,7 +124,7 @@ internal sealed unsafe class RocksFolder : IDisposable
             family == 0
                 ? RocksApi.rocksdb_property_value(Handle, property)
                 : RocksApi.rocksdb_property_value_cf(Handle, family, property);
-        Invariant.Holds(text != 0, "RocksDB knows its properties");
+        Expect.That(text != 0, "RocksDB knows its properties");
         try
         {
             return Marshal.PtrToStringUTF8(text)!;
@@ -143,7 +143,7 @@ internal sealed unsafe class RocksFolder : IDisposable
             family == 0
                 ? RocksApi.rocksdb_property_int(Handle, property, &number)
                 : RocksApi.rocksdb_property_int_cf(Handle, family, property, &number);
-        Invariant.Holds(status == 0, "RocksDB knows its properties");
+        Expect.That(status == 0, "RocksDB knows its properties");
         return number;
     }
 

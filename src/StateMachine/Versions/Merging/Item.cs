@@ -86,7 +86,7 @@ internal readonly struct Item(byte[] source, int start, int length)
     }
 
     /// <summary>Advances the reader past an item, and returns its text.</summary>
-    /// <exception cref="InvariantException">The item is damaged.</exception>
+    /// <exception cref="ExpectationException">The item is damaged.</exception>
     public static ReadOnlySpan<byte> Validate(scoped ref SpanReader reader)
     {
         var text = reader.Utf8Slice(reader.U32("item"), "item");

@@ -30,7 +30,7 @@ internal sealed class ItemList : IReadOnlyList<Item>
     public Item this[int index] => new(_bytes, _starts[index], _starts[index + 1] - _starts[index]);
 
     /// <summary>Reads a count and so many items, which are copied.</summary>
-    /// <exception cref="InvariantException">The bytes are damaged.</exception>
+    /// <exception cref="ExpectationException">The bytes are damaged.</exception>
     public static ItemList Read(ref SpanReader reader)
     {
         var count = reader.U32("item count");

@@ -99,7 +99,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Reads a row in the form without branches.</summary>
-    /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
+    /// <exception cref="ExpectationException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow Read(ref SpanReader reader)
     {
         var seen = ReadVersionVector(ref reader);
@@ -113,7 +113,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Reads a row in the form with branches: one set of columns for each concurrent write.</summary>
-    /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
+    /// <exception cref="ExpectationException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow ReadBranched(ref SpanReader reader)
     {
         var seen = ReadVersionVector(ref reader);
@@ -133,7 +133,7 @@ internal static class MergedRowCodec
     }
 
     /// <summary>Finds the stamp and the bytes of each branch of a row, without decoding its sets and maps.</summary>
-    /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
+    /// <exception cref="ExpectationException">The bytes are damaged, or in an unknown format.</exception>
     public static List<(Stamp Stamp, ReadOnlyMemory<byte> Bytes)> SliceBranches(ReadOnlyMemory<byte> row)
     {
         var reader = new SpanReader(row.Span, "merged row");
@@ -262,7 +262,7 @@ internal static class MergedRowCodec
                 collection.Items.Write(writer);
                 break;
             default:
-                throw new InvariantException($"no form for {column}");
+                throw Expect.Unhandled(column);
         }
     }
 

@@ -99,12 +99,10 @@ public sealed class ReadContext
 
         try
         {
-            // Outside such a scope, an InvariantException ends the node before it can be caught.
-            using var tolerance = Invariant.Tolerate();
             var reader = new SpanReader(bytes[1..^CheckLength], "context");
             return Read(ref reader);
         }
-        catch (InvariantException)
+        catch (ExpectationException)
         {
             // Any client can compute the check, so the content may be malformed.
             return null;

@@ -60,5 +60,5 @@ public sealed class SystemRowTests
     [InlineData("""{"guard":[],"fence":31,"owner":"a","waiters":[]}""")]
     [InlineData("""{"guard":[],"fence":31}""")]
     public void Malformed_lock_row_is_not_guessed_at(string json) =>
-        Assert.Throws<InvariantException>(() => LockRow.Read(Encoding.UTF8.GetBytes(json)));
+        Assert.Throws<ExpectationException>(() => LockRow.Read(Encoding.UTF8.GetBytes(json)));
 }

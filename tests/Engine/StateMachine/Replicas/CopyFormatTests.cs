@@ -144,7 +144,7 @@ public sealed class CopyFormatTests
                         ReplicaEntry.Read(bytes, static (_, _, _) => { });
                         return true;
                     }
-                    catch (InvariantException)
+                    catch (ExpectationException)
                     {
                         return true;
                     }

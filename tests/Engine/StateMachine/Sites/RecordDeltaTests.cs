@@ -84,7 +84,6 @@ public sealed class RecordDeltaTests
         var record = RecordOf(Add(_large, time: 3, origin: 1, 777));
         var previous = RecordOf(_large);
         var delta = RecordDelta.Encode(record, previous)!;
-        using var tolerance = Invariant.Tolerate();
         for (var at = 0; at < delta.Length; at++)
         {
             byte[] damaged = [.. delta];
@@ -93,7 +92,7 @@ public sealed class RecordDeltaTests
 
             var thrown = Record.Exception(() => rebuilt = new RecordDelta(damaged).TryApplyTo(previous));
 
-            Assert.True(thrown is null or InvariantException, $"byte {at}: {thrown}");
+            Assert.True(thrown is null or ExpectationException, $"byte {at}: {thrown}");
             Assert.Equal(record, rebuilt ?? record);
         }
     }

@@ -230,7 +230,7 @@ public sealed class BatchTests
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
         await using var second = follower;
-        follower.Consensus.Answer = _ => throw new InvariantException("a follower proposes nothing");
+        follower.Consensus.Answer = _ => throw new ExpectationException("a follower proposes nothing");
 
         var answer = await SendAsync(
             follower,

@@ -60,6 +60,45 @@ public sealed class GivenUpDiskTests
         Assert.Equal(["gone"], copies[3].LostKeys);
     }
 
+    [Fact]
+    public async Task Rows_that_were_read_before_a_loss_are_not_sent_after_it()
+    {
+        await using var copies = TestCopies.Start(3);
+        await copies[1].PutAsync("gone", Row, _all);
+        var services = copies[3].Node.Services;
+        var key = StorageKeys.Of(copies[3].Table.Created, "gone"u8);
+        var delayed = ReplicaRequest.Write(key, copies[3].RecordOf("gone"), services.BeginRead());
+        copies[3].IsAway = true;
+        await copies[1].LoseDiskAsync();
+        await copies[2].LoseDiskAsync();
+        copies[1].Begin();
+        copies[2].Begin();
+        await copies[1].Node.Admin.AcceptLossAsync(copies[1].Table, Cancellation);
+
+        // A low disk keeps the table blocked, and its rows in place.
+        (copies[3].IsDiskLow, copies[3].IsAway) = (true, false);
+        var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, ReplicaRequest.NoTable);
+        await Eventually.HoldsAsync(
+            "it knows the loss",
+            async () =>
+            {
+                await SendAsync(ping);
+                return services.Abandoned.BlocksAny;
+            }
+        );
+        Assert.Null(await SendAsync(delayed));
+        copies[3].IsDiskLow = false;
+        await Eventually.HoldsAsync("its rows are set aside", () => !services.Abandoned.BlocksAny);
+
+        Assert.Null(await SendAsync(delayed));
+        Assert.True(copies[1].RecordOf("gone").IsEmpty);
+        var fresh = ReplicaRequest.Write(key, delayed.Record, services.BeginRead());
+        await Eventually.HoldsAsync("a later write is sent", async () => await SendAsync(fresh) is not null);
+
+        Task<ReplicaResponse[]?> SendAsync(ReplicaRequest request) =>
+            services.Peers.RequestAllAsync("n1", [request], Cancellation);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

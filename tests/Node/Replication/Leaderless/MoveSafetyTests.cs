@@ -73,7 +73,7 @@ public sealed class MoveSafetyTests
         var (place, record) = (Partitions.StorageKeyOf(cluster[1].Table, key), await RecordAsync(cluster));
         ReplicaRequest[] requests =
         [
-            ReplicaRequest.Write(place, record, generation: 0),
+            ReplicaRequest.Write(place, record, readAt: default),
             new(ReplicaRequestKind.Layout, place, (ulong)before, default),
         ];
         var disk = new TaskCompletionSource();

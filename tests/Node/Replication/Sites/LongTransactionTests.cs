@@ -144,7 +144,7 @@ public sealed class LongTransactionTests
         }
 
         var cutShort = new ChangeJoiner().Add(list.WrittenSpan[..^1], isLast: true);
-        Assert.Throws<InvariantException>(() => SiteChange.ReadAll(cutShort).ToList());
+        Assert.Throws<ExpectationException>(() => SiteChange.ReadAll(cutShort).ToList());
     }
 
     private static async Task<long> PatchLongRowsAsync(TestNode site)

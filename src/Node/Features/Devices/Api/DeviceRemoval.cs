@@ -39,6 +39,6 @@ internal sealed class DeviceRemoval(string key)
             Outcome.Transacted => new Result.Rejected(
                 new Problem(ProblemCode.Absent, "there is no such device", "device") { Revision = outcome.Revision }
             ),
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
 }

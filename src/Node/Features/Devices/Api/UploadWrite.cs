@@ -26,7 +26,7 @@ internal sealed class UploadWrite(UploadInput input) : Write
             RejectionKind.Fenced => ProblemCode.Fenced,
             RejectionKind.NotHome => ProblemCode.NotHome,
             RejectionKind.ConflictOpen => ProblemCode.ConflictOpen,
-            _ => throw new InvariantException($"no code for {kind}"),
+            _ => throw Expect.Unhandled(kind),
         };
 
     /// <inheritdoc/>
@@ -59,7 +59,7 @@ internal sealed class UploadWrite(UploadInput input) : Write
     {
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Uploaded uploaded] })
         {
-            throw new InvariantException($"no answer for {outcome}");
+            throw Expect.Unhandled(outcome);
         }
 
         // A device that got no response sends the same upload again. Such a replay changes nothing, is not counted in

@@ -80,7 +80,7 @@ internal sealed class BoltFile
 
         var rootPage = root.End();
         var count = pages.Count;
-        Invariant.Holds(_count == 0 || (_root, _count) == (rootPage, count), "a file is written as it was laid out");
+        Expect.That(_count == 0 || (_root, _count) == (rootPage, count), "a file is written as it was laid out");
         _root = rootPage;
         _count = count;
         yield return pages.Written;

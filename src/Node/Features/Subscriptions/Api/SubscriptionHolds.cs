@@ -13,13 +13,29 @@ internal sealed class SubscriptionHolds(SubscriptionManager subscriptions) : IHi
     {
         foreach (var subscription in SubscriptionRow.Names(rows).Select(name => SubscriptionRow.Find(rows, name)!))
         {
-            // Next is the oldest revision with unfinished events. An event also shows its row before the change, so it
-            // needs the revision before. If that is compacted already, the subscription is lost, and holds nothing.
-            var next = subscription.ReadProgress(rows).Next;
-            long? needed = EventRenderer.HasRevision(rows, next) ? next - 1 : null;
-            yield return new HistoryHold(subscription.Name, needed, subscription.Definition.Hold);
+            yield return new HistoryHold(
+                subscription.Name,
+                FindNeeded(subscription, rows),
+                subscription.Definition.Hold
+            );
         }
     }
 
     public Task SavePositionsAsync(CancellationToken cancellation) => subscriptions.SavePositionsAsync(cancellation);
+
+    private static long? FindNeeded(SubscriptionRow subscription, IRowReader rows)
+    {
+        try
+        {
+            // Next is the oldest revision with unfinished events. An event also shows its row before the change, so it
+            // needs the revision before. If that is compacted already, the subscription is lost, and holds nothing.
+            var next = subscription.ReadProgress(rows).Next;
+            return EventRenderer.HasRevision(rows, next) ? next - 1 : null;
+        }
+        catch (ExpectationException)
+        {
+            // The manager reports unreadable progress. Its subscription may need any revision, until its hold ends.
+            return rows.OldestRevision;
+        }
+    }
 }

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -209,9 +210,7 @@ internal static class SubscriptionRequests
         var visible = manager
             .FindAll()
             .FindAll(subscription => SubscriptionChecks.Authorize(request.Caller, subscription.Definition) is null);
-        var results = await Task.WhenAll(
-            visible.Select(subscription => SaveAndGetStatusAsync(subscription, cancellation).AsTask())
-        );
+        var results = await Task.WhenAll(visible.Select(StatusOfAsync));
 
         // The list is fresh, that is, known to be the newest, if all were saved and this node still leads.
         var areAllSaved = results.All(static result => result is not null);
@@ -223,6 +222,20 @@ internal static class SubscriptionRequests
 
         var statuses = results.Select(static result => result!.Status);
         return new SubscriptionsListed([.. statuses.OrderBy(static status => status.Name, StringComparer.Ordinal)]);
+
+        async Task<SubscriptionFound?> StatusOfAsync(Subscription subscription)
+        {
+            try
+            {
+                return await SaveAndGetStatusAsync(subscription, cancellation);
+            }
+            catch (Exception failure) when (TaskFailures.IsContained(failure))
+            {
+                // A subscription that can't be saved must not hide the others, or the reason of its own pause.
+                _ = manager.Services.Failures.Report(subscription.Name, failure);
+                return new(subscription.GetStatus());
+            }
+        }
     }
 
     private static Result.Rejected Overloaded(string detail) =>

@@ -90,7 +90,7 @@ internal abstract class SubscriptionWrite(string name) : Write
                     // A retry that gets the stored outcome has generated another secret than the one that was saved.
                     Secret = GeneratedKey is null || request.IsReplayed ? null : PushSecrets.FormatKey(GeneratedKey),
                 },
-            _ => throw new InvariantException($"no answer for {outcome}"),
+            _ => throw Expect.Unhandled(outcome),
         };
     }
 

@@ -343,7 +343,7 @@ internal sealed partial class Ledger
     }
 
     /// <summary>Truncates a reason, without splitting a surrogate pair.</summary>
-    private static string Shorten(string why) =>
+    public static string Shorten(string why) =>
         why.Length <= MaxReasonLength
             ? why
             : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];

@@ -31,6 +31,8 @@ internal sealed record SubscriptionServices(
     public TimeSpan? HistoryRetention { get; init; }
 
     public LetterQuota LetterQuota { get; } = new();
+
+    public ObjectFailures Failures { get; } = new("subscription", Time);
 }
 
 /// <summary>
@@ -241,7 +243,8 @@ internal sealed class Subscription : IDeliveries
         }
 
         return Definition.CheckColumns(table.Definition) is { } unfit
-            ? $"{name} has changed, and {unfit.Path} {unfit.Detail}: change the subscription, and resume it"
+            ? $"{name} has changed, and {unfit.Path} {Subscriptions.Ledger.Shorten(unfit.Detail)}: "
+                + "change the subscription, and resume it"
             : null;
     }
 
@@ -334,18 +337,23 @@ internal sealed class Subscription : IDeliveries
     }
 
     /// <summary>
-    /// Runs one of the subscription's tasks. A failure of the store fails the node. Any other exception is logged, and
-    /// ends only this instance.
+    /// Runs one of the subscription's tasks. A failure of the store fails the node. Any other exception ends only this
+    /// instance. If its successor fails too, that pauses until it is resumed: each load may deliver events again.
     /// </summary>
     private async Task RunSupervisedAsync(Func<Task> work)
     {
-        var isDone = false;
+        var (isDone, awaitsResume) = (false, false);
         await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Stopped);
         if (!isDone && !Stopped.IsCancellationRequested)
         {
             // The task has failed. End this instance, so that it is loaded again, after a pause that avoids a tight
             // loop. A bad stored row must not end the node, and a lack of memory must not stop the deliveries for good.
-            await Task.Delay(TimeSpan.FromSeconds(1), Stopped).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            do
+            {
+                await Task.Delay(TimeSpan.FromSeconds(1), _services.Time, Stopped)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            } while (awaitsResume && IsPaused && !Stopped.IsCancellationRequested);
+
             End();
         }
 
@@ -361,6 +369,16 @@ internal sealed class Subscription : IDeliveries
             catch (StateMachine.Storage.StorageException failed)
             {
                 _services.Consensus.Fail(failed);
+            }
+            catch (Exception failure) when (TaskFailures.IsContained(failure) && failure is not OutOfMemoryException)
+            {
+                awaitsResume = _services.Failures.Report(Name, failure).IsRepeated;
+                if (awaitsResume)
+                {
+                    Ledger.Change(ledger => ledger.PauseFor($"internal error: {TaskFailures.ReasonOf(failure)}"));
+                }
+
+                return;
             }
 
             isDone = true;

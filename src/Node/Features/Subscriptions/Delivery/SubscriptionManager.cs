@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -24,6 +25,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     private readonly Lock _gate = new();
     private readonly SortedDictionary<string, Subscription> _served = new(StringComparer.Ordinal);
     private readonly List<Task> _runs = [];
+    private readonly ObjectFailures _unreadable = new("subscription", services.Time);
     private Task _running = Task.CompletedTask;
 
     // The term in which this node serves the subscriptions; 0 while it does not lead.
@@ -133,21 +135,14 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
     /// <summary>The status of all subscriptions; none on a node that does not lead.</summary>
     public List<SubscriptionStatus> GetStatuses() =>
-        Served().ConvertAll(static subscription => subscription.GetStatus());
+        [.. Served().Select(served => Contain(served.Name, served.GetStatus)).OfType<SubscriptionStatus>()];
 
     /// <summary>Saves how far each subscription has read, so that a compaction retains no needless history.</summary>
     public async Task SavePositionsAsync(CancellationToken cancellation)
     {
         if (DefinedNames().Count > 0 && await LeadsAsync(confirms: false, cancellation))
         {
-            await Task.WhenAll(
-                FindAll()
-                    .Select(async subscription =>
-                    {
-                        await subscription.Filler.CatchUpAsync(cancellation);
-                        _ = await subscription.Saver.SaveAsync(cancellation, savesPosition: true);
-                    })
-            );
+            await Task.WhenAll(FindAll().Select(subscription => SavePositionAsync(subscription, cancellation)));
         }
     }
 
@@ -158,7 +153,36 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
         _stop.Dispose();
     }
 
-    private Subscription? Find(string name) => TryFind(name, out var found) ? found : null;
+    private Subscription? Find(string name) => Contain(name, () => TryFind(name, out var found) ? found : null);
+
+    /// <summary>Runs one subscription's share of work for all; null if that fails, or has just failed.</summary>
+    private T? Contain<T>(string name, Func<T?> work)
+        where T : class
+    {
+        try
+        {
+            return _unreadable.IsPaused(name) ? null : work();
+        }
+        catch (Exception failure) when (TaskFailures.IsContained(failure))
+        {
+            _ = _unreadable.Report(name, failure);
+            return null;
+        }
+    }
+
+    private async Task SavePositionAsync(Subscription subscription, CancellationToken cancellation)
+    {
+        try
+        {
+            await subscription.Filler.CatchUpAsync(cancellation);
+            _ = await subscription.Saver.SaveAsync(cancellation, savesPosition: true);
+        }
+        catch (Exception failure) when (TaskFailures.IsContained(failure))
+        {
+            // The compaction continues, and retains the history from the position that was saved before.
+            _ = services.Failures.Report(subscription.Name, failure);
+        }
+    }
 
     private bool HasSubscriptions() => Served().Count > 0 || DefinedNames().Count > 0;
 

@@ -67,7 +67,7 @@ internal sealed partial class HintedRowDelivery
         CancellationToken stop
     )
     {
-        Invariant.Holds(!replicaSet.IncludesThisNode, "an owner never delivers its own partition as hinted rows");
+        Expect.That(!replicaSet.IncludesThisNode, "an owner never delivers its own partition as hinted rows");
 
         // The indexes of the reached owners.
         var targets = Enumerable
@@ -78,10 +78,10 @@ internal sealed partial class HintedRowDelivery
         while (!remaining.IsEmpty && services.ReplicasOf(partition).Version == replicaSet.Version)
         {
             // Note the generation before the rows are read. Each write names it, and is rejected if that is too old.
-            var generation = services.Gossip.State.Generation;
+            var readAt = services.BeginRead();
             var page = ReplicaPage.Read(replica, remaining);
             var delivered = await Task.WhenAll(
-                targets.Select(ownerIndex => SendRowsAsync(replicaSet, ownerIndex, page.Rows, generation, stop))
+                targets.Select(ownerIndex => SendRowsAsync(replicaSet, ownerIndex, page.Rows, readAt, stop))
             );
             if (delivered.Contains(false))
             {
@@ -106,7 +106,7 @@ internal sealed partial class HintedRowDelivery
         ReplicaSet replicaSet,
         int ownerIndex,
         IReadOnlyList<StoredReplicaRow> rows,
-        long generation,
+        ReadPoint readAt,
         CancellationToken stop
     )
     {
@@ -117,7 +117,6 @@ internal sealed partial class HintedRowDelivery
             return true;
         }
 #endif
-        var lossesBefore = services.Gossip.State.Losses;
 
         // First find out which records the owner already has. Each read carries the hash of the local record, and the
         // owner responds with Same if its own matches. Its other records are not needed. Null means a failed request.
@@ -133,25 +132,11 @@ internal sealed partial class HintedRowDelivery
             return false;
         }
 
-        if (MayBeAbandoned())
-        {
-            return false;
-        }
-
         var writes = rows.Where((_, number) => comparisons[number].Kind != ReplicaResponseKind.Same)
-            .Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
+            .Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, readAt));
         var stored = await services.Peers.RequestAllAsync(replicaSet.Nodes[ownerIndex], writes, stop);
         services.Metrics.HandoffRepairs.Add(stored?.Length ?? 0);
         return stored is not null && AreFromExpectedDisk(stored);
-
-        // While this node was away, an operator may have let a table continue without its disk (--accept-loss). Clients
-        // may have deleted these rows since, so they must not be sent. Every response brings the list of such losses.
-        bool MayBeAbandoned()
-        {
-            var hasUnhandledLoss = services.Abandoned.BlocksAny;
-            var hasLearnedOfLossMeanwhile = !lossesBefore.Equals(services.Gossip.State.Losses);
-            return hasUnhandledLoss || hasLearnedOfLossMeanwhile;
-        }
 
         // An owner that responds with another disk than the layout names has lost its rows, and does not count.
         bool AreFromExpectedDisk(ReplicaResponse[] responses) =>

@@ -239,7 +239,7 @@ internal sealed partial class PartitionMover(
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 
-        Invariant.Holds(
+        Expect.That(
             layouts.Zip(current.Partitions).All(pair => pair.First.MayReplace(pair.Second, version)),
             "a partition gets other holders only at the end of a move to them"
         );

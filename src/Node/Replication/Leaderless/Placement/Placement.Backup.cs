@@ -82,7 +82,7 @@ internal sealed partial class Placement
     private async Task<QuorumWriteResult> LoadRowAsync(Table table, StoredReplicaRow row, CancellationToken stop)
     {
         var storageKey = Partitions.StorageKeyOf(table, row.StorageKey.AsSpan(StorageKeys.PrefixLength));
-        var write = ReplicaRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
+        var write = ReplicaRequest.Write(storageKey, row.Record, services.BeginRead());
         var replica = await services.Local.OpenAsync(table.Created);
         return await quorums.WriteAsync(replica, write, options: default, read: null, stop);
     }

@@ -248,7 +248,7 @@ internal sealed class Planner
 
     private void Assign(int partition, int member)
     {
-        Invariant.Holds(
+        Expect.That(
             _ownersOfPartition[partition].Count < Replicas && !_ownersOfPartition[partition].Contains(member),
             "a partition has at most n owners, and each is another member"
         );

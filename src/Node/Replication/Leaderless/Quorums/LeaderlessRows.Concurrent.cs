@@ -1,3 +1,5 @@
+using System.Runtime.ExceptionServices;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
@@ -48,8 +50,24 @@ internal sealed partial class LeaderlessRows
         // for merged columns may have read further replicas, so its readRow is encoded again.
         var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
-        await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]);
+        ExceptionDispatchInfo? failure = null;
+        await replica.WriteAsync([new ReplicaWrite(storageKey, TryStampAndStore)]);
+        failure?.Throw();
         return stamped;
+
+        // Nothing is stored yet, so an exception belongs to the request. On the writer's thread it would end the node.
+        ReadOnlyMemory<byte> TryStampAndStore(ReadOnlyMemory<byte> stored)
+        {
+            try
+            {
+                return StampAndStore(stored);
+            }
+            catch (Exception thrown) when (TaskFailures.IsContained(thrown))
+            {
+                failure = ExceptionDispatchInfo.Capture(thrown);
+                return stored;
+            }
+        }
 
         // Runs on the replica's only writer thread, so no other write of the row comes between reading "stored" and
         // storing the result. Returning "stored" writes nothing. It may have queued for long, so it first checks again
@@ -64,7 +82,7 @@ internal sealed partial class LeaderlessRows
             }
 
             // Tombstones were removed since the read phase, so what it found could bring a deleted row back.
-            if (services.Gossip.IsOutdated(records.Generation))
+            if (services.Gossip.IsOutdated(records.ReadAt.Generation))
             {
                 return stored;
             }

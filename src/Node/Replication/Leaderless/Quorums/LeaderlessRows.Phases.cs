@@ -100,7 +100,7 @@ internal sealed partial class LeaderlessRows
 
         // A sweep removes old tombstones, and the generation counts the sweeps. Replicas reject a write whose read
         // phase is from too old a generation, because what it read may have been deleted, and the tombstone removed.
-        var request = ReplicaRequest.Write(storageKey, record, readPhase.Generation);
+        var request = ReplicaRequest.Write(storageKey, record, readPhase.ReadAt);
         var result = await WriteNewRecordAsync(replica, request, options, cancellation);
         var quorum = result.Quorum;
         if (MayBeOnlyOnDepartingVoter(result))
@@ -216,7 +216,7 @@ internal sealed partial class LeaderlessRows
 
 #endif
         var mustWait = MustAwaitRepair(records);
-        var write = ReplicaRequest.Write(storageKey, records.MergedRecord, records.Generation);
+        var write = ReplicaRequest.Write(storageKey, records.MergedRecord, records.ReadAt);
 
         // These options have no w, so the repair needs a majority. The replicas that have returned the merged record
         // count toward it, and are sent nothing.

@@ -15,14 +15,14 @@ internal sealed class QuorumRecords
 
     /// <summary>Merges the records.</summary>
     /// <param name="quorum">The quorum that was required.</param>
-    /// <param name="generation">See <see cref="Generation"/>.</param>
+    /// <param name="readAt">See <see cref="ReadAt"/>.</param>
     /// <param name="records">
     /// The records by replica index: empty for a replica that lacks the row, and null for one that has not responded.
     /// </param>
-    public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
+    public QuorumRecords(Quorum quorum, ReadPoint readAt, ReadOnlyMemory<byte>?[] records)
     {
         Quorum = quorum;
-        Generation = generation;
+        ReadAt = readAt;
         _records = records;
         var responded = 0ul;
         for (var replicaIndex = 0; replicaIndex < records.Length; replicaIndex++)
@@ -39,11 +39,8 @@ internal sealed class QuorumRecords
     /// <summary>The quorum that was required.</summary>
     public Quorum Quorum { get; }
 
-    /// <summary>
-    /// The sweep generation (a counter of the rounds that remove tombstones) from before the first request was sent.
-    /// Replicas reject a write that is based on too old a generation, because it could bring a deleted row back.
-    /// </summary>
-    public long Generation { get; }
+    /// <summary>The state from before the first request was sent.</summary>
+    public ReadPoint ReadAt { get; }
 
     /// <summary>
     /// How many of the responding replicas count toward the quorum. A moving partition needs a quorum among both its

@@ -38,7 +38,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         {
             // Note the generation (the counter of the sweeps that remove tombstones) and the owners first, so that
             // MustReadAgain can tell if they have changed.
-            var generation = services.Gossip.State.Generation;
+            var readAt = services.BeginRead();
             var replicaSet = services.ReplicasOf(partition);
             var quorum = ReadQuorumOf(replicaSet, options, isWrite);
             var countsLocalReplica = CountsLocalReplica(replica, partition, quorum, isWrite);
@@ -72,8 +72,8 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
                 isSuperseded |= round.IsSuperseded;
             }
 
-            var collected = new QuorumRecords(quorum, generation, records) { IsSuperseded = isSuperseded };
-            if (MustReadAgain(partition, replicaSet, generation))
+            var collected = new QuorumRecords(quorum, readAt, records) { IsSuperseded = isSuperseded };
+            if (MustReadAgain(partition, replicaSet, readAt.Generation))
             {
                 continue;
             }

@@ -120,7 +120,9 @@ internal sealed partial class ReplicaQueue
             {
                 var requests = batch.ConvertAll(static pending => pending.Request);
                 _layouts.AddLayoutRequests(requests);
-                var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
+                var state = _guard.EncodeFor(_node);
+                var withheld = WithholdAbandoned(requests);
+                var frame = ReplicaFrames.EncodeRequests(state, requests);
                 var timeout = TimeoutOf(timeoutSeconds, frame.Length);
                 (var prefix, responses) = await link.CallReplicaAsync(
                     _channel,
@@ -137,6 +139,10 @@ internal sealed partial class ReplicaQueue
 
                 // The responses to the layout requests follow those of the batch.
                 _layouts.ReceiveLayouts(requests, responses, first: batch.Count);
+                foreach (var index in withheld)
+                {
+                    responses[index] = ReplicaResponse.Reject(ReplicaRejection.NotYet);
+                }
             }
         }
         catch (Exception failure)
@@ -148,6 +154,24 @@ internal sealed partial class ReplicaQueue
         // The node counts as down (IsDown) for some seconds after a failure. A success clears that with 0.
         Volatile.Write(ref _failedAt, responses is null ? _time.GetTimestamp() : 0);
         return responses;
+    }
+
+    /// <summary>
+    /// Replaces the writes of abandoned rows by reads, so that all responses keep their positions. Returns those.
+    /// </summary>
+    private int[] WithholdAbandoned(List<ReplicaRequest> requests)
+    {
+        int[] withheld = [];
+        for (var index = 0; index < requests.Count; index++)
+        {
+            if (_abandoned.Withholds(requests[index]))
+            {
+                requests[index] = ReplicaRequest.Read(requests[index].StorageKey, requests[index].Record);
+                withheld = [.. withheld, index];
+            }
+        }
+
+        return withheld;
     }
 
     /// <summary>

@@ -59,6 +59,7 @@ internal sealed partial class ReplicaQueue
     private readonly TableRouter _tables;
     private readonly LayoutCache _layouts;
 
+    private readonly AbandonedRows _abandoned;
     private readonly TimeProvider _time;
 
     /// <summary>
@@ -101,6 +102,7 @@ internal sealed partial class ReplicaQueue
         FolderGuard guard,
         TableRouter tables,
         LayoutCache layouts,
+        AbandonedRows abandoned,
         TimeProvider time,
         MemoryBudget memory
     )
@@ -112,6 +114,7 @@ internal sealed partial class ReplicaQueue
         _tables = tables;
         _time = time;
         _layouts = layouts;
+        _abandoned = abandoned;
         _memory = memory.Open(owner: $"{node}/{channel}");
         // A client's request creates the queue. The timers outlive it, and must not inherit its trace context.
         using var detached = ExecutionContext.SuppressFlow();

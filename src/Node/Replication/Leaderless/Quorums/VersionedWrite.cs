@@ -117,7 +117,7 @@ internal readonly record struct VersionedWrite(
         var time = ChooseTimeAfter(latest);
 
         // No later time exists if the stored row has long.MaxValue, so the check exempts that case.
-        Invariant.Holds(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
+        Expect.That(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
 
 #if CHAOS
         // A deliberate bug, which the chaos tests must detect: the stamp ignores what the write has read.

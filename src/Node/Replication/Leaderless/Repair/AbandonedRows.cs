@@ -31,6 +31,12 @@ internal sealed class AbandonedRows(
     /// <summary>Caches <see cref="HandledLossIds"/>; null until it is first read.</summary>
     private volatile long[]? _handledLossIds;
 
+    /// <summary>The table of each time that rows were set aside since the node's start.</summary>
+    private volatile long[] _setAside = [];
+
+    /// <summary>How often rows were set aside since the node's start.</summary>
+    public int SetAsides => _setAside.Length;
+
     /// <summary>The losses that name this node, and that its folder has not handled yet.</summary>
     public IEnumerable<AcceptedLoss> Pending =>
         gossip.State.Losses.Where(loss => loss.Node == options.Node && !HandledLossIds.Contains(loss.Id));
@@ -48,6 +54,22 @@ internal sealed class AbandonedRows(
     /// </summary>
     public bool Blocks(long table) =>
         !gossip.State.Losses.IsEmpty && Pending.Any(loss => loss.Table == table && IsOfThisDisk(loss));
+
+    /// <summary>
+    /// Whether a request must not be sent, because its record may come from an abandoned disk. Ask after the frame's
+    /// gossip state is encoded: the receiver rejects only a frame that lacks the loss.
+    /// </summary>
+    public bool Withholds(ReplicaRequest request)
+    {
+        if (request.Kind != ReplicaRequestKind.Write)
+        {
+            return false;
+        }
+
+        // A table is listed before it is unblocked, so this order leaves no gap.
+        var table = StorageKeys.TableOf(request.StorageKey);
+        return Blocks(table) || _setAside.AsSpan(request.SetAsides).Contains(table);
+    }
 
     /// <summary>
     /// Returns the tables that have abandoned another node's disk, although the gossip state
@@ -87,6 +109,7 @@ internal sealed class AbandonedRows(
                 }
 
                 await SetAsideAsync(table, stop);
+                _setAside = [.. _setAside, loss.Table];
                 onEmptied(loss.Table);
             }
 

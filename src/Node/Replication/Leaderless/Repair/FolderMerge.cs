@@ -91,9 +91,7 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
 
         // Replicas reject a record that was read before the last sweeps of tombstones. These records are that old, but
         // the operator wants them, so they name the current sweep generation.
-        var writes = page.Rows.Select(row =>
-            ReplicaRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation)
-        );
+        var writes = page.Rows.Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, services.BeginRead()));
 
         // The default options require a majority.
         var results = await Task.WhenAll(

@@ -166,7 +166,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
 
         // The counter of tombstone sweeps, from before the rows are read. By it, the receiver rejects a delayed row
         // whose tombstone it has removed meanwhile.
-        var generation = services.Gossip.State.Generation;
+        var readAt = services.BeginRead();
         var writes = new List<ReplicaRequest>();
         var count = 0;
         for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
@@ -176,7 +176,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
             var storageKey = storageKeys[count];
             if (MaySend(node, storageKey) && replica.Find(storageKey) is { IsEmpty: false } record)
             {
-                writes.Add(ReplicaRequest.Write(storageKey, record, generation));
+                writes.Add(ReplicaRequest.Write(storageKey, record, readAt));
                 bytes += record.Length;
             }
         }

@@ -21,16 +21,13 @@ internal sealed partial class ReplicaComparison
     /// </summary>
     /// <param name="differing">The keys of the rows that differ, or that only the other replica has.</param>
     /// <param name="localOnly">The rows that only this replica has.</param>
-    /// <param name="generation">
-    /// The counter of tombstone sweeps, from before the page was read. A replica rejects a write whose generation is
-    /// too old, because the row may have been deleted, and its tombstone removed, since then.
-    /// </param>
+    /// <param name="readAt">The state from before the page was read.</param>
     /// <returns>How many bytes were fetched; null if this replica did not get or accept all rows.</returns>
     private async Task<long?> ExchangeAsync(
         LocalReplica replica,
         List<byte[]> differing,
         List<StoredReplicaRow> localOnly,
-        long generation,
+        ReadPoint readAt,
         CancellationToken stop
     )
     {
@@ -47,14 +44,13 @@ internal sealed partial class ReplicaComparison
         // Merge the fetched records into this replica. The write returns each row's resulting record.
         var merges = differing
             .Select(
-                (storageKey, at) =>
-                    services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, generation))
+                (storageKey, at) => services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, readAt))
             )
             .ToList();
         var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write));
 
         // Send the rows that only this replica has, and those whose merged record differs from the remote one.
-        var writes = localOnly.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
+        var writes = localOnly.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, readAt));
         var fetched = 0;
         for (var at = 0; at < merged.Length; at++)
         {
@@ -65,7 +61,7 @@ internal sealed partial class ReplicaComparison
                 remote[at].Kind == ReplicaResponseKind.Same || merged[at].Span.SequenceEqual(remote[at].Record.Span);
             if (!isRemoteUpToDate)
             {
-                writes.Add(ReplicaRequest.Write(differing[at], merged[at], generation));
+                writes.Add(ReplicaRequest.Write(differing[at], merged[at], readAt));
             }
         }
 

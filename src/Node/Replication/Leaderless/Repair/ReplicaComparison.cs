@@ -133,7 +133,7 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
     {
         try
         {
-            var generation = services.Gossip.State.Generation;
+            var readAt = services.BeginRead();
             var page = ReplicaPage.Read(replica, range);
             var isLinkLong = _window.IsLinkLong;
             if (isLinkLong)
@@ -164,7 +164,7 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
             var shouldSplit = isLinkLong && FetchesUnknownRows && !rest.IsEmpty;
             var splitting = RequestAsync(shouldSplit ? [ReplicaPage.ToSplitRequest(rest)] : [], stop);
             LowerCompleteness(response.Completeness);
-            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
+            var exchanged = await ExchangeAsync(replica, differing, localOnly, readAt, stop);
             if (exchanged is not { } fetchedBytes)
             {
                 return null;
@@ -219,7 +219,7 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
         }
 
         // Read one page, from the start of the first partition toward the end of the last.
-        var generation = services.Gossip.State.Generation;
+        var readAt = services.BeginRead();
         var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
         var page = ReplicaPage.Read(replica, range);
         if (await RequestAsync([page.ToCompareRequest()], stop) is not [var response])
@@ -234,7 +234,7 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
         var compared = partitions.Select(entry => entry.Partition).Where(id => id < firstUncovered).ToHashSet();
         differing.RemoveAll(storageKey => !IsCompared(storageKey));
         localOnly.RemoveAll(row => !IsCompared(row.StorageKey));
-        var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop);
+        var exchanged = await ExchangeAsync(replica, differing, localOnly, readAt, stop);
         if (exchanged is not { } fetchedBytes)
         {
             return (0, _total);

@@ -89,7 +89,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     /// </summary>
     private void RejectRecordsFromBeforeLastPass()
     {
-        Invariant.Holds(
+        Expect.That(
             _lastPassGeneration <= services.Gossip.State.Generation,
             "only a generation that has begun is required"
         );
@@ -157,7 +157,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         while (isStoredHere && !unscanned.IsEmpty)
         {
             // Before the page is read, because the writes of its records must name the generation of that read.
-            var generation = services.Gossip.State.Generation;
+            var readAt = services.BeginRead();
             // Without a majority, the local clock serves only to count the tombstones, and nothing is changed.
             var now = pass.SlowestClock ?? services.Clock.Now;
             var page = ReplicaPage.Read(replica, unscanned);
@@ -168,9 +168,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead);
             }
 
-            var removed = pass.AreAllReachable
-                ? await SweepOwnShareAsync(pass, table, swept, dead, generation, stop)
-                : 0;
+            var removed = pass.AreAllReachable ? await SweepOwnShareAsync(pass, table, swept, dead, readAt, stop) : 0;
             pass.RemainingTombstones += dead.Count - removed;
             unscanned = unscanned.After(page.Range);
             await services.CompareRateLimit.PaceAsync(page.Bytes, stop);
@@ -196,14 +194,14 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         Table table,
         SweptPartition swept,
         List<StoredReplicaRow> dead,
-        long generation,
+        ReadPoint readAt,
         CancellationToken stop
     )
     {
         var fingerprints = pass.Fingerprints;
         var countBeforePage = fingerprints.Count;
         var share = dead.FindAll(swept.IsResponsibleFor);
-        if (await SweepPageAsync(swept, share, fingerprints, generation, stop) is { } removed)
+        if (await SweepPageAsync(swept, share, fingerprints, readAt, stop) is { } removed)
         {
             return removed;
         }
@@ -225,7 +223,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         SweptPartition swept,
         List<StoredReplicaRow> dead,
         List<ulong> fingerprints,
-        long generation,
+        ReadPoint readAt,
         CancellationToken stop
     )
     {
@@ -252,7 +250,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         }
 
         // Step 3: decide which tombstones to remove, and which to send.
-        var (requests, latestRemovedTime) = ChooseRequests(swept, dead, responses, mayRemove, fingerprints, generation);
+        var (requests, latestRemovedTime) = ChooseRequests(swept, dead, responses, mayRemove, fingerprints, readAt);
 
         // Step 4: send those requests. They also tell all nodes to stamp new writes later than the removed tombstones
         // (TimestampFloor). A write with an earlier stamp would succeed on a replica that has removed the tombstone,
@@ -274,7 +272,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         List<ReplicaResponse[]> responses,
         bool mayRemove,
         List<ulong> fingerprints,
-        long generation
+        ReadPoint readAt
     )
     {
         var requests = new List<ReplicaRequest>();
@@ -288,7 +286,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 // In a table that merges concurrent writes by column, a tombstone still has the row's old columns.
                 // Replicas remove it at different moments, so a row that is recreated on one could merge with the old
                 // columns on another. So strip the columns now, and remove the tombstone in the next pass.
-                requests.Add(ReplicaRequest.Write(row.StorageKey, withoutColumns, generation));
+                requests.Add(ReplicaRequest.Write(row.StorageKey, withoutColumns, readAt));
                 fingerprints.Add(swept.FingerprintOf(row with { Record = withoutColumns }));
             }
             else if (isRemovable)
@@ -304,7 +302,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 fingerprints.Add(swept.FingerprintOf(row));
                 if (responses.Exists(replica => replica[rowIndex].Kind != ReplicaResponseKind.Same))
                 {
-                    requests.Add(ReplicaRequest.Write(row.StorageKey, row.Record, generation));
+                    requests.Add(ReplicaRequest.Write(row.StorageKey, row.Record, readAt));
                 }
             }
         }

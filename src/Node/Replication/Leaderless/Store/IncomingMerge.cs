@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -23,7 +24,19 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
     /// <summary>Returns the record to store. A rejection returns the stored one, which changes nothing.</summary>
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored)
     {
-        var merged = ReplicaRecord.Merge(stored, request.Record);
+        ReadOnlyMemory<byte> merged;
+        try
+        {
+            merged = ReplicaRecord.Merge(stored, request.Record);
+        }
+        catch (Exception failure) when (TaskFailures.IsContained(failure))
+        {
+            // Repairs would bring these two records to every replica, and end each.
+            _ = TaskFailures.Current.Report("merge of a replica's row", OnFailure.Log, failure);
+            Response = ReplicaResponse.Reject(ReplicaRejection.NotYet);
+            return stored;
+        }
+
         if (services.Gossip.IsOutdated(request.Generation))
         {
             // The generation counts tombstone sweeps. For example, a record is read in generation 4, and delayed. Its

@@ -35,6 +35,11 @@ internal sealed class NodeLog
             return;
         }
 
+        if (RaftCluster.Chaos.Cluster.NodeProcess.ReportsSurvivedBug(line))
+        {
+            InternalErrors.Add(line);
+        }
+
         lock (_gate)
         {
             _lines.Enqueue(line);

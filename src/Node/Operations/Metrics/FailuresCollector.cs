@@ -1,0 +1,30 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Operations.Metrics;
+
+/// <summary>Defines and collects the metrics of unexpected exceptions.</summary>
+internal sealed class FailuresCollector(TaskFailures failures) : ICollector
+{
+    private static readonly SeriesList _all = [];
+
+    private static readonly SeriesDefinition _taskFailures = _all.Counter(
+        "raftcluster_background_task_failures_total",
+        "Unexpected exceptions in background tasks. Each one is logged."
+    );
+    private static readonly SeriesDefinition _internalErrors = _all.Counter(
+        "raftcluster_internal_errors_total",
+        "Failed checks and unexpected exceptions, by scope: request or background. Each one is logged.",
+        2,
+        "scope"
+    );
+
+    public static IEnumerable<SeriesDefinition> All => _all;
+
+    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
+    {
+        writer.Count(_taskFailures, failures.OfTasks);
+        writer.Count(_internalErrors, failures.OfRequests, "request");
+        writer.Count(_internalErrors, failures.OfTasks, "background");
+        return default;
+    }
+}

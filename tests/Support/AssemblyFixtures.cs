@@ -1,0 +1,3 @@
+using RaftCluster.Tests;
+
+[assembly: AssemblyFixture(typeof(InternalErrors))]
