@@ -7,16 +7,25 @@ namespace RaftCluster.Client;
 internal sealed class RowBaseline<T>(T value, ReadOnlyMemory<byte> json)
 {
     private readonly ReadOnlyMemory<byte> _read = json;
-    private volatile byte[]? _patched;
+    private volatile Patch? _last;
 
-    internal ReadOnlyMemory<byte> Json => _patched is { } patched ? patched : _read;
+    /// <summary>The JSON to compare with. A patch that repeats the last one's key must repeat its request.</summary>
+    internal ReadOnlyMemory<byte> JsonFor(Idempotency key) =>
+        _last switch
+        {
+            null => _read,
+            var last => key.IsGiven && key.KeyOf(automatically: false) == last.Key ? last.Before : last.After,
+        };
 
     /// <summary>False once the caller has put another value into the row, to compare with that.</summary>
     internal bool IsOf(T other) =>
         typeof(T).IsValueType ? EqualityComparer<T>.Default.Equals(value, other) : ReferenceEquals(value, other);
 
     /// <summary>Records stored changes, so that a later patch neither repeats them nor misses their undo.</summary>
-    internal void Advance(byte[] patched) => _patched = patched;
+    internal void Advance(Idempotency key, byte[] patched) =>
+        _last = new Patch(key.KeyOf(automatically: false), JsonFor(key), patched);
+
+    private sealed record Patch(string? Key, ReadOnlyMemory<byte> Before, ReadOnlyMemory<byte> After);
 }
 
 /// <summary>A member that does not count for its record's equality.</summary>

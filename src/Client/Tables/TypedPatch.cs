@@ -16,19 +16,29 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
     )
     {
         var (held, after) = (MergePatch.Object(read.Value, type), MergePatch.Object(changed, type));
-        var stored = baseline is null ? held : Parse(baseline.Json);
+        var stored = baseline is null ? held : Parse(baseline.JsonFor(options.Idempotency));
         var before = baseline is null ? held : AsTyped(stored);
+        if (baseline is not null && !ReferenceEquals(read.Value, changed))
+        {
+            KeepGenerated(before, AsTyped(stored), held);
+        }
+
         var wanted = RowOverlay.Apply(stored, before, after);
         var patch = MergePatch.Between(stored, wanted);
 
-        var result = LosesNull(patch, wanted)
-            ? await ReplaceAsync(read.Key, before, after, options, cancellation)
-            : null;
+        // A caller's idempotency key stands for one request, and a compare-and-swap would differ at each repetition.
+        var result =
+            !options.Idempotency.IsGiven && LosesNull(patch, wanted)
+                ? await ReplaceAsync(read.Key, before, after, options, cancellation)
+                : null;
         result ??= await rows.PatchAsync(read.Key, MergePatch.Bytes(patch), options, cancellation);
         if (baseline is not null && result is PutResult.Written or PutResult.Accepted)
         {
             // Only the columns that the row's own object shares with the stored value move on.
-            baseline.Advance(MergePatch.Bytes(RowOverlay.Apply(stored, Shared(before), Shared(after))));
+            baseline.Advance(
+                options.Idempotency,
+                MergePatch.Bytes(RowOverlay.Apply(stored, Shared(before), Shared(after)))
+            );
         }
 
         return result;
@@ -50,6 +60,35 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
                 change.Value is null && members.Remove(change.Key) ? 1 : RemoveNulls(change.Value, members[change.Key])
             )
             : 0;
+
+    /// <summary>
+    /// An initializer such as <c>Guid.NewGuid()</c> gives a missing member another value at each reading. That is no
+    /// change by the caller, so the first reading takes the held value wherever the second differs.
+    /// </summary>
+    private static void KeepGenerated(JsonNode? first, JsonNode? second, JsonNode? held)
+    {
+        if ((first, second, held) is (JsonArray elements, JsonArray secondElements, JsonArray heldElements))
+        {
+            foreach (var (element, secondElement, heldElement) in elements.Zip(secondElements, heldElements))
+            {
+                KeepGenerated(element, secondElement, heldElement);
+            }
+        }
+        else if ((first, second, held) is (JsonObject members, JsonObject secondMembers, JsonObject heldMembers))
+        {
+            foreach (var (name, value) in members.ToList())
+            {
+                if (value is JsonValue && !JsonNode.DeepEquals(value, secondMembers[name]))
+                {
+                    members[name] = heldMembers[name]?.DeepClone();
+                }
+                else
+                {
+                    KeepGenerated(value, secondMembers[name], heldMembers[name]);
+                }
+            }
+        }
+    }
 
     private JsonObject AsTyped(JsonObject row) => MergePatch.Object(row.Deserialize(type)!, type);
 
@@ -77,7 +116,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         }
     }
 
-    /// <summary>Applies the change to the current row by compare-and-swap. Returns null if the row is gone.</summary>
+    /// <summary>
+    /// Applies the change to the current row by compare-and-swap. Returns null if the row is gone, or if its table has
+    /// no leader and so takes no condition.
+    /// </summary>
     private async Task<PutResult?> ReplaceAsync(
         string key,
         JsonObject before,
@@ -87,23 +129,27 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
     )
     {
         var isUnconditional = options.When == Precondition.None || options.When == Precondition.Exists;
-
-        // A caller's idempotency key stands for one request, so a lost race is final then.
-        var mayRetry = isUnconditional && !options.Idempotency.IsGiven;
         while ((await rows.GetAsync(key, RowUpdate.ReadBefore(options), cancellation)).Row is { } current)
         {
             var write = options with
             {
                 When = isUnconditional ? Precondition.AtRevision(current.Revision) : options.When,
-                ThrowOnRefusal = mayRetry ? false : options.ThrowOnRefusal,
+                ThrowOnRefusal = isUnconditional ? false : options.ThrowOnRefusal,
                 Durability = options.Durability is Durability.Leader ? Durability.Quorum : options.Durability,
                 Lease = options.TimeToLive is null ? current.Lease : null,
             };
             var row = MergePatch.Bytes(RowOverlay.Apply(Parse(current.Value), before, after));
-            var result = await rows.PutAsync(key, row, write, cancellation);
-            if (!mayRetry || result is not PutResult.Refused)
+            try
             {
-                return result;
+                var result = await rows.PutAsync(key, row, write, cancellation);
+                if (!isUnconditional || result is not PutResult.Refused)
+                {
+                    return result;
+                }
+            }
+            catch (RaftClusterException rejected) when (rejected.Problem is { Status: 400, Field: "If-Match" })
+            {
+                return null;
             }
         }
 

@@ -91,6 +91,57 @@ public sealed partial class TypedPatchTests : NodeTests
         Assert.IsType<PutResult.NotFound>(await Teams.PatchAsync(row, row.Value, null, Cancellation));
     }
 
+    [Fact]
+    public async Task Patch_with_a_key_can_be_repeated_and_then_undone()
+    {
+        var row = await ReadFreshAsync();
+        var once = new WriteOptions { Idempotency = Idempotency.Key("change") };
+        row.Value.Lead.Name = "bob";
+        row.Value.Notes["b"] = null;
+        await Teams.PatchAsync(row, row.Value, once, Cancellation);
+
+        Assert.IsType<PutResult.Written>(await Teams.PatchAsync(row, row.Value, once, Cancellation));
+
+        row.Value.Lead.Name = "ben";
+        row.Value.Notes["b"] = "y";
+        await Teams.PatchAsync(row, row.Value, once with { Idempotency = Idempotency.Key("undo") }, Cancellation);
+        Assert.Equal(Stored, await StoredAsync());
+    }
+
+    [Fact]
+    public async Task Generated_default_does_not_overwrite_another_writers_value()
+    {
+        await ReadFreshAsync();
+        var tickets = Client.Table("teams", TeamJson.Default.Ticket);
+        var row = (await tickets.GetAsync("1", cancellation: Cancellation)).Row!;
+        await tickets.Rows.PatchAsync("1", """{"id":"other"}"""u8.ToArray(), cancellation: Cancellation);
+
+        await tickets.PatchAsync(row, row.Value with { Title = "B" }, null, Cancellation);
+
+        var stored = (await tickets.GetAsync("1", cancellation: Cancellation)).Row!.Value;
+        Assert.Equal(new Ticket("B") { Id = "other" }, stored);
+    }
+
+    [Fact]
+    public async Task Table_without_a_leader_takes_a_patch_with_a_nested_null()
+    {
+        FinishUpgrade();
+        var definition = new TableDefinition
+        {
+            Leaderless = new(),
+            Conflicts = ConflictRule.Merge,
+            Columns = [new("title", ColumnType.Text), new("notes", ColumnType.Object)],
+        };
+        await Client.Tables.DefineAsync("teams", definition, cancellation: Cancellation);
+        await Teams.Rows.PutAsync("1", """{"title":"A","notes":{"b":"y"}}"""u8.ToArray(), cancellation: Cancellation);
+        var row = (await Teams.GetAsync("1", cancellation: Cancellation)).Row!;
+        row.Value.Notes["b"] = null;
+
+        await Teams.PatchAsync(row, row.Value with { Title = "B" }, null, Cancellation);
+
+        Assert.Equal("{'title':'B','notes':{}}", await StoredAsync());
+    }
+
     private async Task<Row<Team>> ReadFreshAsync()
     {
         await Client.Tables.DefineAsync("teams", new TableDefinition(), cancellation: Cancellation);
@@ -103,12 +154,18 @@ public sealed partial class TypedPatchTests : NodeTests
 
     private sealed record Team(string Title, List<Person> Members, Person Lead, Dictionary<string, string?> Notes);
 
+    private sealed record Ticket(string Title)
+    {
+        public string Id { get; set; } = Guid.NewGuid().ToString();
+    }
+
     private sealed class Person
     {
         public string? Name { get; set; }
     }
 
     [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+    [JsonSerializable(typeof(Ticket))]
     [JsonSerializable(typeof(Team))]
     private sealed partial class TeamJson : JsonSerializerContext;
 }

@@ -146,20 +146,19 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     /// <summary>Whether to store the position alone, for a reason that is not urgent.</summary>
     private bool IsPositionDue(SiteRow site, PageHead head, bool hasPassedWrites)
     {
-        // The other site can compact the writes that the stored position has passed. This site can compact its own
-        // revisions up to the stored Confirmed, which is the position of the other site's link.
-        var newlyConfirmedRevisions = head.Confirmed - site.Confirmed;
-        var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
+        // This site can compact its own revisions up to the stored Confirmed, which is the position of the other site's
+        // link. Sites that share no table hold no history for each other.
+        var freesHistory = !head.Tables.IsEmpty && head.Confirmed - site.Confirmed >= MinRevisionsToStore;
 
-        // Sites that share no table hold no history for each other.
-        var sharesTables = !head.Tables.IsEmpty;
-        var helpsSessions = MayHelpSessions(site, head);
-        return (freesHistory || helpsSessions) && sharesTables && cursor.SinceStored >= _minStoreInterval;
+        // The other site can compact the writes that the stored position has passed. And after a restart there, a
+        // session's token may name any write, even if the two sites share no table.
+        var isUseful = hasPassedWrites || freesHistory || MayHelpSessions(site, head);
+        return isUseful && cursor.SinceStored >= _minStoreInterval;
     }
 
     /// <summary>
     /// A client's session token names revisions of other sites, and its read here waits until the stored positions have
-    /// passed them. A page with such a revision is normally marked <c>IsAwaited</c>. These are the two exceptions.
+    /// passed them. A page with such a revision is normally marked <c>IsAwaited</c>. These two cases have no write.
     /// </summary>
     private static bool MayHelpSessions(SiteRow site, PageHead head)
     {

@@ -27,6 +27,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 internal sealed class SiteProgress
 {
+    private readonly string? _ownName;
     private readonly Link[] _links;
     private readonly Dictionary<string, Table> _sharedTables;
 
@@ -36,7 +37,9 @@ internal sealed class SiteProgress
     public SiteProgress(IRowReader rows, Definitions definitions)
     {
         Revision = rows.Position.Revision;
-        _links = [.. SiteRow.ReadAll(rows).Others.Select(static site => new Link(site))];
+        var (own, others) = SiteRow.ReadAll(rows);
+        _ownName = own?.Name;
+        _links = [.. others.Select(static site => new Link(site))];
         _sharedTables = SitePageBuilder
             .SharedTables(rows, definitions)
             .ToDictionary(static table => table.Name, StringComparer.Ordinal);
@@ -98,7 +101,8 @@ internal sealed class SiteProgress
     /// <param name="seen">The session's positions.</param>
     /// <param name="table">
     /// The table of the request. Sites that it does not list are checked too, because one of them may have just been
-    /// added to it, or have created a table of that name.
+    /// added to it, or have created a table of that name. The table's owner (the first of its sites) skips them,
+    /// because it adds the sites itself.
     /// </param>
     public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
     {
@@ -113,7 +117,7 @@ internal sealed class SiteProgress
             var isHere =
                 shared is null || shared.Definition.Sites.Contains(name)
                     ? HasArrived(position, shared)
-                    : HasArrived(position, table: null) && !MayHaveJoined(name, shared);
+                    : shared.Definition.Sites[0] == _ownName || HasArrived(position, table: null);
             if (!isHere)
             {
                 return name;
@@ -122,19 +126,6 @@ internal sealed class SiteProgress
 
         return null;
     }
-
-    /// <summary>
-    /// A link skips a table until one of the table's sites reports that the other site was added. That site gives
-    /// itself away earlier: it relays a third site's position, although no table here has all three.
-    /// </summary>
-    private bool MayHaveJoined(string site, Table table) =>
-        (Array.Find(_links, link => link.Site.Name == site)?.Site.Relayed ?? []).Any(relayed =>
-            NameOf(relayed.Lineage) is { } third
-            && table.Definition.Sites.Contains(third)
-            && !_sharedTables.Values.Any(any =>
-                any.Definition.Sites.Contains(site) && any.Definition.Sites.Contains(third)
-            )
-        );
 
     /// <summary>How far this site has a third site's changes of the given tables.</summary>
     private static SitePosition PositionToRelay(SiteRow third, List<Table> tables)

@@ -172,10 +172,59 @@ public sealed class MovingSessionTests
         }
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Site_that_was_just_added_to_a_table_is_waited_for(bool isItCutOff)
+    [Fact]
+    public async Task Sites_that_share_no_table_store_their_position_after_any_write()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Two, eu, us);
+        await LinkAsync(eu, us, asia);
+        Assert.Equal(404, (await us.GetAsync(Row, Of(await asia.SendAsync("PUT", "/v1/tables/own", "{}")))).Status);
+        var written = Of(await asia.SendAsync("PUT", "/v1/tables/own/rows/k", "{}"));
+        var revision = Assert.Single(asia.RowsOf("own")).Revision;
+
+        // A restarted node names its last write, shared or not.
+        var session = Changed(written, one => one with { Site = one.Site with { Revision = revision } });
+
+        Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
+    }
+
+    [Fact]
+    public async Task Owner_does_not_wait_for_a_site_that_its_table_does_not_list()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Two, eu, us);
+        await LinkAsync(eu, us, asia);
+        await PartAsync(eu, asia);
+
+        var session = Of(await asia.SendAsync("PUT", "/v1/tables/other", """{"sites":["asia","eu"]}"""));
+
+        Assert.Equal(404, (await eu.GetAsync(Row, session)).Status);
+    }
+
+    [Fact]
+    public async Task Table_that_waits_delays_no_session_on_another_table()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Two, eu, us);
+        await LinkAsync(eu, us, asia);
+        await us.WriteAsync("PUT", "/v1/tables/logs", "{}");
+        await us.WriteAsync("PUT", "/v1/tables/logs/rows/k", "{}");
+        var shared = Of(await eu.SendAsync("PUT", "/v1/tables/logs", Three));
+        await asia.HasTableAsync("logs");
+
+        var written = await asia.SendAsync("PUT", "/v1/tables/logs/rows/k", "{}", shared);
+
+        Assert.Equal((201, 404), (written.Status, (await us.GetAsync(Row, Of(written))).Status));
+    }
+
+    [Fact]
+    public async Task Site_that_was_just_added_to_a_table_is_waited_for()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -186,16 +235,13 @@ public sealed class MovingSessionTests
         await us.GetAsync(Row, Of(await eu.GetAsync(Row)));
         Assert.Equal(200, (await us.GetAsync(Row, Of(await asia.SendAsync("PUT", "/v1/tables/own", "{}")))).Status);
         await PartAsync(eu, us);
-        await (isItCutOff ? PartAsync(asia, us) : Task.CompletedTask);
+        await PartAsync(asia, us);
         var added = await eu.SendAsync("PUT", Table, """{"sites":["eu","us","asia"],"conflicts":"record"}""");
         Assert.Equal(200, (await asia.GetAsync(Row, Of(added))).Status);
         var session = Of(await asia.SendAsync("PUT", Row, """{"v":2}"""));
 
-        // A request for an unknown table returns once the link has passed the write.
-        await (isItCutOff ? Task.CompletedTask : us.GetAsync("/v1/tables/unknown/rows/k", session));
-
         Assert.Equal(503, (await us.GetAsync(Row, session, Briefly)).Status);
-        await LinkAsync(eu, us, asia);
+        await LinkAsync(eu, us);
         Assert.Equal("""{"v":2}""", (await us.GetAsync(Row, session)).Text);
     }
 
