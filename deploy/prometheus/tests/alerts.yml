@@ -805,7 +805,7 @@ tests:
   - name: RaftClusterInternalErrors fires
     interval: 1m
     input_series:
-      - series: 'raftcluster_internal_errors_total{job="raftcluster",instance="n1:8001",scope="request"}'
+      - series: 'raftcluster_internal_errors_total{job="raftcluster",instance="n1:8001"}'
         values: '0x5 1x200'
     alert_rule_test:
       - eval_time: 10m
@@ -815,14 +815,13 @@ tests:
               severity: warning
               job: 'raftcluster'
               instance: 'n1:8001'
-              scope: 'request'
             exp_annotations:
-              summary: 'n1:8001 has met a bug (request)'
+              summary: 'n1:8001 has met a bug'
               runbook: docs/runbooks/RaftClusterInternalErrors.md
   - name: RaftClusterInternalErrors stays quiet
     interval: 1m
     input_series:
-      - series: 'raftcluster_internal_errors_total{job="raftcluster",instance="n1:8001",scope="request"}'
+      - series: 'raftcluster_internal_errors_total{job="raftcluster",instance="n1:8001"}'
         values: '0x5 1x200'
     alert_rule_test:
       - eval_time: 30m

@@ -30,7 +30,7 @@ public sealed class FailedCheckTests
         Assert.DoesNotContain("ada", Assert.Single(tasks.Failures), StringComparison.Ordinal);
         Assert.Equal(["request 'PUT /v1/kv/{key}'"], await SourcesAsync(node));
         Assert.Contains(
-            "raftcluster_internal_errors_total{scope=\"request\"} 1",
+            "raftcluster_internal_errors_total 1",
             (await node.GetAsync("/metrics")).Text,
             StringComparison.Ordinal
         );

@@ -13,9 +13,7 @@ internal sealed class FailuresCollector(TaskFailures failures) : ICollector
     );
     private static readonly SeriesDefinition _internalErrors = _all.Counter(
         "raftcluster_internal_errors_total",
-        "Failed checks and unexpected exceptions, by scope: request or background. Each one is logged.",
-        2,
-        "scope"
+        "Failed checks and unexpected exceptions, in requests and background tasks. Each one is logged."
     );
 
     public static IEnumerable<SeriesDefinition> All => _all;
@@ -23,8 +21,7 @@ internal sealed class FailuresCollector(TaskFailures failures) : ICollector
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Count(_taskFailures, failures.OfTasks);
-        writer.Count(_internalErrors, failures.OfRequests, "request");
-        writer.Count(_internalErrors, failures.OfTasks, "background");
+        writer.Count(_internalErrors, failures.Count);
         return default;
     }
 }

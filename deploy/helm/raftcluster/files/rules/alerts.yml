@@ -224,7 +224,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has met a bug ({{ $labels.scope }})'
+          summary: '{{ $labels.instance }} has met a bug'
           runbook: docs/runbooks/RaftClusterInternalErrors.md
       - alert: RaftClusterOverloaded
         expr: 'sum by (job) (rate(raftcluster_proposals_total{outcome="overloaded"}[5m])) > 0'
