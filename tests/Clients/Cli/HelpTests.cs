@@ -70,7 +70,7 @@ public sealed class HelpTests
                 .Trim()
                 .Split('\n')[0]
                 .Trim()
-                .Replace("raftcluster.tests", "raftctl", StringComparison.OrdinalIgnoreCase)
+                .Replace(RootCommand.ExecutableName, "raftctl", StringComparison.OrdinalIgnoreCase)
         );
         Assert.DoesNotContain("The command to run", prompt.Out, StringComparison.Ordinal);
     }
