@@ -23,12 +23,12 @@ internal sealed class CommitMarker(IDisk disk, string folder)
 
     private readonly string _path = Path.Combine(folder, FileName);
 
-    // The index that this process has recorded last.
+    // The index in the file. A node that restarts with older rows must not lower it.
     private long _written;
 
     /// <summary>The recorded index; 0 if the file is missing, torn or belongs to another log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public long Read(IRaftLog log) => Read() is var (index, term) && log.TermAt(index) == term ? index : 0;
+    public long Read(IRaftLog log) => _written = Read() is var (index, term) && log.TermAt(index) == term ? index : 0;
 
     /// <summary>The recorded entry, which the node has applied; null if the file is missing or torn.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
@@ -44,10 +44,10 @@ internal sealed class CommitMarker(IDisk disk, string folder)
         return (index, term);
     }
 
-    /// <summary>Records a committed entry, unless it is the one that was recorded last.</summary>
+    /// <summary>Records a committed entry, unless it or a later one is recorded.</summary>
     public void Write(long index, long term)
     {
-        if (index == _written)
+        if (index <= _written)
         {
             return;
         }

@@ -174,7 +174,10 @@ internal sealed partial class NodeHost(
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
             {
                 GatherLeaderlessRows = leaderless.StartBackupAsync,
-                LacksEarlierWrites = storage.LacksEarlierWrites,
+                // A clean stop saves all applied rows, but an earlier crash may have left them behind the commit.
+                LacksEarlierWrites = () =>
+                    (folder.WasLeftOpen || storage.Rows.Applied.Index < storage.CommittedBeforeStart)
+                    && storage.LacksEarlierWrites(),
             };
             await using var api = await StartApiAsync(
                 options,

@@ -27,10 +27,14 @@ public sealed class DataFolder : IDisposable
         Path = path;
         _lock = lockFile;
         _identity = identity;
+        WasLeftOpen = File.Exists(System.IO.Path.Combine(path, PidFileName));
     }
 
     /// <summary>The folder, as a full path.</summary>
     public string Path { get; }
+
+    /// <summary>Whether the last node in it has ended without a clean stop.</summary>
+    internal bool WasLeftOpen { get; }
 
     /// <summary>Whether no node has claimed it yet.</summary>
     public bool IsNew => _identity is null;

@@ -133,7 +133,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             .ToList();
         if (clusters.Count > 1)
         {
-            return $"these folders are of different clusters: {string.Join("; ", clusters)}";
+            var advice = folders.FirstOrDefault(WasRecoveredFromOthers) is { } recovered
+                ? $". {recovered.Path} was already recovered from the others. If that was interrupted, "
+                    + "run recover with only that folder, before you start its node"
+                : "";
+            return $"these folders are of different clusters: {string.Join("; ", clusters)}{advice}";
         }
 
         return Diverged is []
@@ -141,6 +145,17 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             : "these folders have two histories, because a majority restarted with empty folders. Name only those "
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
+
+    private bool WasRecoveredFromOthers(SurvivingFolder folder)
+    {
+        var file = Path.Combine(OriginalsFolder(folder, folder.Identity?.Epoch ?? 0), SurvivingFolder.IdentityName);
+        return File.Exists(file)
+            && NodeIdentity.Read(File.ReadAllBytes(file)) is { } before
+            && folders.Any(other => other.Identity?.ClusterId == before.ClusterId);
+    }
+
+    private static string OriginalsFolder(SurvivingFolder folder, int epoch) =>
+        Path.Combine(folder.Path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
 
     /// <summary>Runs the recovery, after <see cref="Rehearse"/> has succeeded.</summary>
     /// <param name="now">The current time.</param>
@@ -261,7 +276,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// </summary>
     private static async Task SwitchToRowsAsync(SurvivingFolder chosen, string rows, NodeIdentity identity)
     {
-        const string reason = "'raftctl recover' was interrupted: run it again";
+        const string reason = "'raftctl recover' was interrupted: run it again, with only this folder";
         var pointer = new StorePointer(rows, chosen.Last.Index, chosen.Last.Term, RebuildPhase.Clearing, reason);
         pointer.Write(LocalDisk.Instance, chosen.Path);
         await using var storage = await OpenAsync(chosen, identity);
@@ -344,10 +359,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     private static string SaveOriginals(SurvivingFolder chosen, int epoch)
     {
         var disk = LocalDisk.Instance;
-        var originalsFolder = Path.Combine(
-            chosen.Path,
-            string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}")
-        );
+        var originalsFolder = OriginalsFolder(chosen, epoch);
         disk.CreateFolder(originalsFolder);
         foreach (var name in _changedFiles)
         {

@@ -127,6 +127,19 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task A_repeated_recovery_names_the_folder_to_continue_with()
+    {
+        await MakeAsync("n1", 3, 50);
+        await MakeAsync("n2", 3, 5);
+        var both = $"{_folder.Sub("n1")},{_folder.Sub("n2")}";
+        Assert.Equal(ExitCode.Ok, (await RunAsync("--data", both, "--i-accept-data-loss")).Code);
+
+        var again = await RunAsync("--data", both, "--i-accept-data-loss");
+        Assert.Equal(ExitCode.DataFolder, again.Code);
+        Assert.Contains($"{_folder.Sub("n1")} was already recovered", again.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Folders_of_different_clusters_or_in_use_are_rejected()
     {
         await MakeAsync("n1", 3, 5);
