@@ -120,6 +120,6 @@ internal static class RowUpdate
         MergePatch.Bytes(RowOverlay.Apply(row, before, after));
 
     private static JsonObject Columns<T>(T value, JsonTypeInfo<T> type) =>
-        JsonSerializer.SerializeToNode(value, type) as JsonObject
+        JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type)) as JsonObject
         ?? throw new JsonException("A row of a table is a JSON object.");
 }

@@ -57,8 +57,9 @@ internal static class MergePatch
         return patch;
     }
 
+    /// <summary>Avoids <c>SerializeToNode</c>, whose objects may ignore the case of a dictionary's keys.</summary>
     internal static JsonObject Object<T>(T value, JsonTypeInfo<T> type) =>
-        JsonSerializer.SerializeToNode(value, type) as JsonObject
+        JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type)) as JsonObject
         ?? throw new ArgumentException(
             $"A row is a JSON object, and {typeof(T).Name} is written as something else.",
             nameof(value)

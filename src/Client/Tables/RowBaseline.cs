@@ -9,7 +9,10 @@ internal sealed class RowBaseline<T>(T value, ReadOnlyMemory<byte> json)
     private readonly ReadOnlyMemory<byte> _read = json;
     private volatile Patch? _last;
 
-    /// <summary>The JSON to compare with. A patch that repeats the last one's key must repeat its request.</summary>
+    /// <summary>The JSON with all patches through this row, also those from copies of its object.</summary>
+    internal ReadOnlyMemory<byte> Written => _last?.Written ?? _read;
+
+    /// <summary>The JSON for a copy. A patch that repeats the last one's key must repeat its request.</summary>
     internal ReadOnlyMemory<byte> JsonFor(Idempotency key) =>
         _last switch
         {
@@ -22,10 +25,15 @@ internal sealed class RowBaseline<T>(T value, ReadOnlyMemory<byte> json)
         typeof(T).IsValueType ? EqualityComparer<T>.Default.Equals(value, other) : ReferenceEquals(value, other);
 
     /// <summary>Records stored changes, so that a later patch neither repeats them nor misses their undo.</summary>
-    internal void Advance(Idempotency key, byte[] patched) =>
-        _last = new Patch(key.KeyOf(automatically: false), JsonFor(key), patched);
+    internal void Advance(Idempotency key, byte[] patched, byte[] written) =>
+        _last = new Patch(key.KeyOf(automatically: false), JsonFor(key), patched, written);
 
-    private sealed record Patch(string? Key, ReadOnlyMemory<byte> Before, ReadOnlyMemory<byte> After);
+    private sealed record Patch(
+        string? Key,
+        ReadOnlyMemory<byte> Before,
+        ReadOnlyMemory<byte> After,
+        ReadOnlyMemory<byte> Written
+    );
 }
 
 /// <summary>A member that does not count for its record's equality.</summary>

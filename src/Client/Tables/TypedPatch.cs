@@ -16,9 +16,21 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
     )
     {
         var (held, after) = (MergePatch.Object(read.Value, type), MergePatch.Object(changed, type));
-        var stored = baseline is null ? held : Parse(baseline.JsonFor(options.Idempotency));
+        var isInPlace = ReferenceEquals(read.Value, changed);
+        var stored = baseline is null
+            ? held
+            : Parse(isInPlace ? baseline.Written : baseline.JsonFor(options.Idempotency));
         var before = baseline is null ? held : AsTyped(stored);
-        if (baseline is not null && !ReferenceEquals(read.Value, changed))
+        if (isInPlace)
+        {
+            // The caller may have assigned a missing column its default, which leaves no trace in the object.
+            var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
+            foreach (var (name, _) in after.Where(column => column.Value is not null && !names.Contains(column.Key)))
+            {
+                _ = before.Remove(name);
+            }
+        }
+        else if (baseline is not null)
         {
             KeepGenerated(before, AsTyped(stored), held);
         }
@@ -31,13 +43,17 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             !options.Idempotency.IsGiven && LosesNull(patch, wanted)
                 ? await ReplaceAsync(read.Key, before, after, options, cancellation)
                 : null;
-        result ??= await rows.PatchAsync(read.Key, MergePatch.Bytes(patch), options, cancellation);
+
+        // So would the difference, for a job that reads the row again and assigns the same values.
+        var body = isInPlace && options.Idempotency.IsGiven ? MergePatch.Full(changed, type) : MergePatch.Bytes(patch);
+        result ??= await rows.PatchAsync(read.Key, body, options, cancellation);
         if (baseline is not null && result is PutResult.Written or PutResult.Accepted)
         {
             // Only the columns that the row's own object shares with the stored value move on.
             baseline.Advance(
                 options.Idempotency,
-                MergePatch.Bytes(RowOverlay.Apply(stored, Shared(before), Shared(after)))
+                MergePatch.Bytes(RowOverlay.Apply(stored, Shared(before), Shared(after))),
+                MergePatch.Bytes(RowOverlay.Apply(Parse(baseline.Written), before, after))
             );
         }
 

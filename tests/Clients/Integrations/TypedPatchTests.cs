@@ -98,13 +98,22 @@ public sealed partial class TypedPatchTests : NodeTests
         var once = new WriteOptions { Idempotency = Idempotency.Key("change") };
         row.Value.Lead.Name = "bob";
         row.Value.Notes["b"] = null;
-        await Teams.PatchAsync(row, row.Value, once, Cancellation);
+        await Teams.PatchAsync(row, row.Value with { }, once, Cancellation);
 
-        Assert.IsType<PutResult.Written>(await Teams.PatchAsync(row, row.Value, once, Cancellation));
+        Assert.IsType<PutResult.Written>(await Teams.PatchAsync(row, row.Value with { }, once, Cancellation));
 
         row.Value.Lead.Name = "ben";
         row.Value.Notes["b"] = "y";
-        await Teams.PatchAsync(row, row.Value, once with { Idempotency = Idempotency.Key("undo") }, Cancellation);
+        await Teams.PatchAsync(
+            row,
+            row.Value with
+            { },
+            once with
+            {
+                Idempotency = Idempotency.Key("undo"),
+            },
+            Cancellation
+        );
         Assert.Equal(Stored, await StoredAsync());
     }
 
@@ -142,6 +151,48 @@ public sealed partial class TypedPatchTests : NodeTests
         Assert.Equal("{'title':'B','notes':{}}", await StoredAsync());
     }
 
+    [Fact]
+    public async Task Rows_own_object_undoes_a_copy_and_fills_a_missing_column()
+    {
+        await ReadFreshAsync();
+        var counters = Client.Table("teams", TeamJson.Default.Counter);
+        var row = (await counters.GetAsync("1", cancellation: Cancellation)).Row!;
+        await counters.PatchAsync(row, row.Value with { Title = "B" }, null, Cancellation);
+
+        await counters.PatchAsync(row, row.Value, null, Cancellation);
+
+        Assert.Equal($"{Stored[..^1]},'count':0}}", await StoredAsync());
+    }
+
+    [Fact]
+    public async Task Job_that_reads_again_can_repeat_its_patch()
+    {
+        await ReadFreshAsync();
+        var once = new WriteOptions { Idempotency = Idempotency.Key("job") };
+        for (var delivery = 0; delivery < 2; delivery++)
+        {
+            var row = (await Teams.GetAsync("1", cancellation: Cancellation)).Row!;
+            row.Value.Lead.Name = "bob";
+
+            Assert.IsType<PutResult.Written>(await Teams.PatchAsync(row, row.Value, once, Cancellation));
+        }
+    }
+
+    [Fact]
+    public async Task Keys_of_a_dictionary_differ_by_their_case()
+    {
+        var row = await ReadFreshAsync();
+        row.Value.Notes["A"] = "z";
+
+        await Teams.PatchAsync(row, row.Value, null, Cancellation);
+        Assert.Contains("'a':'x','b':'y','A':'z'", await StoredAsync(), StringComparison.Ordinal);
+
+        await Teams.UpdateAsync("1", Rename, cancellationToken: Cancellation);
+        Assert.Contains("'notes':{'B':'y'}", await StoredAsync(), StringComparison.Ordinal);
+
+        static Team Rename(Team? team) => team! with { Notes = new() { ["B"] = "y" } };
+    }
+
     private async Task<Row<Team>> ReadFreshAsync()
     {
         await Client.Tables.DefineAsync("teams", new TableDefinition(), cancellation: Cancellation);
@@ -159,12 +210,18 @@ public sealed partial class TypedPatchTests : NodeTests
         public string Id { get; set; } = Guid.NewGuid().ToString();
     }
 
+    private sealed record Counter(string Title, int Count);
+
     private sealed class Person
     {
         public string? Name { get; set; }
     }
 
-    [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+    [JsonSourceGenerationOptions(
+        PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+        PropertyNameCaseInsensitive = true
+    )]
+    [JsonSerializable(typeof(Counter))]
     [JsonSerializable(typeof(Ticket))]
     [JsonSerializable(typeof(Team))]
     private sealed partial class TeamJson : JsonSerializerContext;
