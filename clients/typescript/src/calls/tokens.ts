@@ -1,5 +1,6 @@
 import { type Claims, claimsOf, NodeClock } from './jwt.js'
 import { now, sleep, within } from './time.js'
+import { Turns } from './turns.js'
 
 /**
  * Returns a token. The client calls it for the first request, before a JWT expires, and when a node rejects the token.
@@ -29,6 +30,7 @@ const RENEWAL_TIMEOUT = 30_000
 interface Renewal {
   rejected: string | undefined
   token: Promise<string>
+  hasStarted?: true
 }
 
 /** A run of `currentToken` that is in progress. Neither promise fails. */
@@ -39,13 +41,16 @@ export interface Run {
 }
 
 /**
- * The current token. Only one callback runs at a time, because a refresh token may work once. Calls share the result
- * of `token`, but never that of `currentToken`, which in a server depends on who asks.
+ * The current token. Only one callback at a time is asked to replace a token, because a refresh token may work once.
+ * Calls share the result of `token`. They share that of `currentToken` only on a device: in a server it depends on who
+ * asks.
  */
 export class Tokens {
   readonly clock = new NodeClock()
   readonly #provider: CurrentToken | undefined
   readonly #caches: boolean
+  readonly #isOnDevice = isOnDevice()
+  #turns = new Turns()
   #token: string | undefined
   #claims: Claims = {}
   #lifetime = 0
@@ -94,6 +99,7 @@ export class Tokens {
   /** @param deadline When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
   async get(rejected?: string, deadline = Infinity): Promise<string | undefined> {
     if (!this.#provider) return this.#token
+    if (!this.#caches && !this.#isOnDevice) return this.#getOwn(rejected, deadline)
     const isUsable = this.#token !== undefined && this.#token !== rejected && this.#left() > 0
     if (this.#caches && isUsable) {
       // A provider that is slow or down delays no call while the token lasts.
@@ -102,7 +108,7 @@ export class Tokens {
     }
 
     // A renewal that did not know of the rejection may have taken the token from a cache.
-    const renewal = this.#join(rejected, deadline)
+    const renewal = this.#join(rejected)
     const token = await renewal.token
     return token === rejected && renewal.rejected !== rejected ? this.get(rejected) : token
   }
@@ -121,6 +127,7 @@ export class Tokens {
   forget(): void {
     if (!this.#provider) return
     this.#signOuts++
+    this.#turns = new Turns()
     this.#token = this.#renewal = undefined
   }
 
@@ -154,17 +161,27 @@ export class Tokens {
     return Math.max(this.#left() - this.#lifetime * RENEWAL, RENEWAL_PAUSE - Math.abs(Date.now() - this.#askedAt))
   }
 
-  /** Without a cache, each caller waits for a turn of its own. `then` keeps that caller's asynchronous context. */
-  #join(rejected: string | undefined, deadline = Infinity): Renewal {
-    const last = this.#renewal
-    if (last && this.#caches) return last
-    const start = async () => {
-      if (last && now() > deadline) throw new Error('it did not return in time')
-      if (this.#caches || rejected === (this.#token ?? rejected)) return this.#renew(rejected)
+  /** Runs the callback for this caller only. Callers that need the same token replaced form a group. */
+  async #getOwn(rejected: string | undefined, deadline: number, group: unknown = rejected): Promise<string> {
+    const { token, isStale } = await this.#turns.take(group, async isAlone => {
+      if (now() > deadline) throw new Error('it did not return in time')
+      if (isAlone) return { token: await this.#renewOnce(rejected), isStale: false }
+      const signOuts = this.#signOuts
+      const token = await this.#ask(undefined)
+      return { token, isStale: token === rejected || this.#hasExpired(token) || signOuts !== this.#signOuts }
+    })
 
-      // An earlier turn may have replaced the rejected token already.
-      const token = await this.#renew(undefined)
-      return token === rejected ? this.#renew(rejected) : token
+    // If its group's turn has not helped, the caller needs one alone.
+    return isStale ? this.#getOwn(rejected, deadline, group === undefined ? token : Symbol()) : token
+  }
+
+  /** Shares a run. A run of `currentToken` that has started may name an earlier user, so callers share the next. */
+  #join(rejected: string | undefined): Renewal {
+    const last = this.#renewal
+    if (last && (this.#caches || !last.hasStarted)) return last
+    const start = () => {
+      renewal.hasStarted = true
+      return this.#caches ? this.#renew(rejected) : this.#renewOnce(rejected)
     }
     const end = () => {
       if (this.#renewal === renewal) this.#renewal = undefined
@@ -174,18 +191,29 @@ export class Tokens {
     return this.#renewal = renewal
   }
 
+  /** An earlier turn may have replaced the rejected token already. */
+  async #renewOnce(rejected: string | undefined): Promise<string> {
+    if (rejected === (this.#token ?? rejected)) return this.#renew(rejected)
+    const token = await this.#renew(undefined)
+    return token === rejected ? this.#renew(rejected) : token
+  }
+
+  #hasExpired(token: string): boolean {
+    return (claimsOf(token).expiresAt ?? Infinity) <= this.clock.now()
+  }
+
   async #renew(rejected: string | undefined): Promise<string> {
     const signOuts = this.#signOuts
     this.#askedAt = Date.now()
     let token = await this.#ask(rejected)
-    if (token !== rejected && (claimsOf(token).expiresAt ?? Infinity) <= this.clock.now()) {
+    if (token !== rejected && this.#hasExpired(token)) {
       // Either a cache has returned an expired JWT, or the device's clock is ahead. A second JWT tells which.
       const expired = token
       token = await this.#ask(expired)
       const { issuedAt, expiresAt = Infinity } = claimsOf(token)
       if (token !== expired && expiresAt <= this.clock.now()) this.clock.assume(issuedAt)
     }
-    if (signOuts !== this.#signOuts) return this.#join(undefined).token
+    if (signOuts !== this.#signOuts) return checked(await this.get())
     if (token !== this.#token) {
       this.#token = token
       const { issuedAt = this.clock.now(), expiresAt = issuedAt } = this.#claims = claimsOf(token)
@@ -219,6 +247,13 @@ export class Tokens {
       },
     }
   }
+}
+
+/** Whether this is a browser or React Native, where no asynchronous context tells one caller from another. */
+function isOnDevice(): boolean {
+  const host = globalThis as { process?: { versions?: { node?: string } }, navigator?: { product?: string } }
+  const isServer = host.process?.versions?.node !== undefined || 'Deno' in host
+  return !isServer && ['Gecko', 'ReactNative'].includes(host.navigator?.product ?? '')
 }
 
 function checked(token: unknown): string {

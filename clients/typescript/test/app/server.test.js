@@ -73,6 +73,32 @@ for (let seed = 1; seed <= 8; seed++) {
   })
 }
 
+for (const [users, exp] of [[1], [4], [4, 1]]) {
+  test(`200 calls of ${users} users wait little, and renew ${exp ? 'expired' : 'rejected'} JWTs once`, async () => {
+    const [caller, renewed] = [new AsyncLocalStorage(), []]
+    let [running, waits] = [0, 0]
+    async function currentToken({ rejected }) {
+      const sub = caller.getStore()
+      if (running++ === 0) waits++
+      await new Promise(setImmediate)
+      if (rejected) renewed.push(running === 1 ? sub : 'not alone')
+      running--
+      return renewed.includes(sub) ? jwt(sub, 1) : `h.${btoa(JSON.stringify({ sub, exp }))}.s`
+    }
+    async function node(_, { headers }) {
+      const { sub, n } = JSON.parse(atob(headers.get('Authorization').split('.')[1]))
+      return n ? Response.json({ sub }) : problem(401, 'unauthenticated')
+    }
+    const table = clientOf(node, { currentToken }).table('t')
+    const callers = Array.from({ length: 200 }, (_, call) => `user-${call % users}`)
+
+    const rows = await Promise.all(callers.map(user => caller.run(user, () => table.get('k'))))
+
+    assert.deepEqual([rows.map(row => row.value.sub), renewed.sort()], [callers, callers.slice(0, users)])
+    assert.ok(waits < 40, `${waits} waits`)
+  })
+}
+
 test('a view without a token is refused', () => {
   for (const token of [undefined, null, '']) assert.throws(() => clientOf(fetch, { token: 'a' }).as(token), TypeError)
 })

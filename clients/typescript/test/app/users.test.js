@@ -46,20 +46,34 @@ test('each call is of the user that currentToken names', async () => {
   assert.deepEqual([sent, statuses], [['ada', 'bob'], ['online', 'signed-out', 'online']])
 })
 
-test('currentToken runs once at a time, and a call never takes an answer from before it began', async () => {
-  let [user, running] = ['ada', 0]
+/** Opens a client that finds itself in a browser. */
+function openInBrowser(respond, options) {
+  const { process, navigator = { value: undefined } } = Object.getOwnPropertyDescriptors(globalThis)
+  const browser = { value: { product: 'Gecko' }, configurable: true }
+  Object.defineProperties(globalThis, { process: { value: undefined }, navigator: browser })
+  try {
+    return open(respond, options)
+  } finally {
+    Object.defineProperties(globalThis, { process, navigator })
+  }
+}
+
+test('calls in a browser share a run of currentToken, but none from before they began', async () => {
+  let [user, running, runs] = ['ada', 0, 0]
   async function currentToken() {
     const token = jwt(user)
     assert.equal(++running, 1)
     await turn().then(turn)
     running--
+    runs++
     return token
   }
-  const { client } = open(ok, { currentToken })
+  const { client } = openInBrowser(ok, { currentToken })
   const first = client.token()
   await turn()
   user = 'bob'
   assert.deepEqual((await Promise.all([first, client.token(), client.token()])).map(subOf), ['ada', 'bob', 'bob'])
+  assert.equal(runs, 2)
 })
 
 test('a cached token goes with forgetToken, or after a refusal for lack of rights', async () => {
