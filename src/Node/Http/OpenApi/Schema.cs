@@ -106,14 +106,16 @@ internal sealed class Schema
 
     /// <summary>
     /// The default of a member goes into its description. Generated clients would send the keyword's value, also where
-    /// the member is not allowed, or where omitting it keeps a stored setting.
+    /// the member is not allowed, or where omitting it keeps a stored setting. A switch that is off is harmless.
     /// </summary>
     public static Field Optional(string name, Schema schema, string? description = null)
     {
         var keywords = new Map(schema.Keywords);
-        if (keywords.Remove("default", out var value))
+        if (keywords.TryGetValue("default", out var value) && value is not false)
         {
-            var text = value is bool isOn ? (isOn ? "true" : "false") : value;
+            _ = keywords.Remove("default");
+            var text = value is true ? "true" : value;
+            description ??= keywords.TryGetValue("description", out var own) ? $"{own}" : null;
             description = FormattableString.Invariant($"{description} Default: {text}.").TrimStart();
         }
 
