@@ -139,6 +139,13 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
             return !_sink.IsFull;
         }
 
+        // The cursor takes a newer view when it catches up with the hub in the middle of a slice.
+        if (_view is not null && _view.Position.Revision < change.Revision)
+        {
+            _view.Dispose();
+            _view = null;
+        }
+
         // A deleted row is filtered as it was before the delete.
         var evaluatedAt = change.Kind == ChangeOperation.Delete ? change.Revision - 1 : change.Revision;
         _isBlocked = !_selector.CanEvaluate(_openView, evaluatedAt);
