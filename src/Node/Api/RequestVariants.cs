@@ -38,7 +38,7 @@ internal static class RequestVariants
     /// <summary>Whether the outcome under the request's key belongs to another variant.</summary>
     public static bool IsOfAnother(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return KeyOf(request) is { } key
             && rows.FindStoredOutcome(key) is { } stored
             && stored.RequestHash != key.RequestHash;

@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Platform.Configuration;
@@ -69,9 +68,9 @@ internal static class UnreadBody
         {
             // This node may not have applied the grant yet.
             using var deadline = call.StartDeadline();
-            if (await call.Api.Gate.ConfirmAsync(deadline.Token) is not ReadGateResult.Open and var closed)
+            if (await ReadAdmission.CatchUpAsync(call, deadline) is { } behind)
             {
-                return ReadAdmission.Rejection(closed, call.Options);
+                return behind;
             }
         }
 

@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class LockRequests
 {
+    /// <summary>Whether this node's rows show an owner as a lock's holder, or in its queue.</summary>
+    public static bool HoldsOrWaits(RequestContext request, string name, string owner) =>
+        request.Node.LockQueue.Read(name).Row is { } row
+        && (row.Holder?.Owner == owner || row.Waiters.Any(waiter => waiter.Owner == owner));
+
     public const int MaxGuards = 16;
 
     /// <summary>Acquires a lock, or waits for it.</summary>

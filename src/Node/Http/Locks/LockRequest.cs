@@ -60,8 +60,7 @@ internal static class LockRequest
         var named = Array.Find(call.Query.Remaining(), static parameter => parameter.Name == "owner").Value;
         return (named ?? call.Options.IdempotencyKey) is { } owner
             && LockPath.Read(call, out var name) is null
-            && call.Api.LockQueue.Read(name).Row is { } row
-            && (row.Holder?.Owner == owner || row.Waiters.Any(waiter => waiter.Owner == owner));
+            && LockRequests.HoldsOrWaits(call, name, owner);
     }
 
     /// <summary>
