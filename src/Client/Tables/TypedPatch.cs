@@ -21,10 +21,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             ? held
             : Parse(isInPlace ? baseline.Written : baseline.JsonFor(options.Idempotency));
         var before = baseline is null ? held : AsTyped(stored);
+        var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
         if (isInPlace)
         {
             // The caller may have assigned a missing column its default, which leaves no trace in the object.
-            var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
             foreach (var (name, _) in after.Where(column => column.Value is not null && !names.Contains(column.Key)))
             {
                 _ = before.Remove(name);
@@ -33,6 +33,16 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         else if (baseline is not null)
         {
             KeepGenerated(before, AsTyped(stored), held);
+
+            // A coarse clock gives two readings in a row the same value. So a missing column that any initializer
+            // fills counts as changed only if the copy differs from the held object.
+            foreach (var (name, value) in before.Where(column => !names.Contains(column.Key)).ToList())
+            {
+                if (value is JsonValue && value.ToJsonString() is not ("0" or "false" or "\"\""))
+                {
+                    before[name] = held[name]?.DeepClone();
+                }
+            }
         }
 
         var wanted = RowOverlay.Apply(stored, before, after);

@@ -123,12 +123,13 @@ public sealed partial class TypedPatchTests : NodeTests
         await ReadFreshAsync();
         var tickets = Client.Table("teams", TeamJson.Default.Ticket);
         var row = (await tickets.GetAsync("1", cancellation: Cancellation)).Row!;
-        await tickets.Rows.PatchAsync("1", """{"id":"other"}"""u8.ToArray(), cancellation: Cancellation);
+        await tickets.Rows.PatchAsync("1", """{"id":"other","day":-1}"""u8.ToArray(), cancellation: Cancellation);
+        Ticket.Today++;
 
         await tickets.PatchAsync(row, row.Value with { Title = "B" }, null, Cancellation);
 
         var stored = (await tickets.GetAsync("1", cancellation: Cancellation)).Row!.Value;
-        Assert.Equal(new Ticket("B") { Id = "other" }, stored);
+        Assert.Equal(new Ticket("B") { Id = "other", Day = -1 }, stored);
     }
 
     [Fact]
@@ -207,7 +208,11 @@ public sealed partial class TypedPatchTests : NodeTests
 
     private sealed record Ticket(string Title)
     {
+        public static long Today { get; set; } = 1;
+
         public string Id { get; set; } = Guid.NewGuid().ToString();
+
+        public long Day { get; set; } = Today;
     }
 
     private sealed record Counter(string Title, int Count);
