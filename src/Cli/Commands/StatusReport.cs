@@ -73,7 +73,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// The newest state version that this release's nodes support. The state version determines which log and storage
     /// formats a cluster uses.
     /// </summary>
-    internal const int NewestStateVersion = 7;
+    internal const int NewestStateVersion = 8;
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
     {
