@@ -58,6 +58,14 @@ public sealed record ClusterStatus
     /// <summary>The node's disk usage and free space; null if not reported.</summary>
     public DiskInfo? Disk { get; init; }
 
+    /// <summary>
+    /// The node's judgement of its own disk: <c>ok</c>, <c>slow</c> or <c>stalled</c>; null if not reported.
+    /// </summary>
+    public string? DiskHealth { get; init; }
+
+    /// <summary>The evidence for a slow or stalled disk; null if it is neither.</summary>
+    public string? DiskProblem { get; init; }
+
     /// <summary>The status of the node's scheduled backups; null if it makes none.</summary>
     public BackupStatus? Backup { get; init; }
 
@@ -167,6 +175,12 @@ public sealed record MemberInfo
 
     /// <summary>The milliseconds since the last contact with the member.</summary>
     public double? LastContactMs { get; init; }
+
+    /// <summary>
+    /// <c>slow</c> or <c>stalled</c> if the member has said so of its disk in the last seconds, and otherwise
+    /// <c>ok</c>; null if not reported.
+    /// </summary>
+    public string? DiskHealth { get; init; }
 
     /// <summary>The newest state version that the member can apply; null if it has not reported one.</summary>
     public int? StateVersion { get; init; }

@@ -19,6 +19,19 @@ public enum Role : byte
     Learner = 3,
 }
 
+/// <summary>A node's judgement of its own disk.</summary>
+public enum DiskHealth : byte
+{
+    /// <summary>It keeps up with the other nodes' disks.</summary>
+    Ok = 0,
+
+    /// <summary>Its syncs stay much slower than a majority's. The node works, but should not lead.</summary>
+    Slow = 1,
+
+    /// <summary>A write does not end, so the node does not work.</summary>
+    Stalled = 2,
+}
+
 /// <summary>A node of the cluster, as configured.</summary>
 /// <param name="Id">Its name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
 /// <param name="Url">The base URL of its HTTP API, without a slash at the end.</param>
@@ -48,6 +61,9 @@ public sealed record MemberStatus(
 
     /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
     public PeerDiskSpace? DiskSpace { get; init; }
+
+    /// <summary>The trouble that it has reported in the last seconds; <c>Ok</c> for none.</summary>
+    public DiskHealth DiskHealth { get; init; }
 
     /// <summary>
     /// The newest entry format that it can apply, as it reported last; null if it has not reported one.
@@ -156,6 +172,12 @@ public sealed record ConsensusStatus(
     /// Why this follower can't connect to the leader, although it receives its messages; null when it can.
     /// </summary>
     public string? LeaderUnreachable { get; init; }
+
+    /// <summary>This node's judgement of its own disk.</summary>
+    public DiskHealth DiskHealth { get; init; }
+
+    /// <summary>The evidence for a slow or stalled disk, for operators; null if the disk is neither.</summary>
+    public string? DiskProblem { get; init; }
 
     // Whether the cluster is known to be running. At a cluster's first start, an empty folder is normal.
     private bool HasBegun => LastIndex > 0 || Leader is not null;

@@ -47,6 +47,10 @@ internal sealed record ClusterBody(
     [Described("The log entry that set the current members; 0 for the cluster's initial members.")]
         long ConfigurationIndex,
     DiskBody? Disk,
+    [Described("This node's judgement of its own disk.", Words = typeof(DiskHealth))] string DiskHealth,
+    [Described("The evidence for a slow or stalled disk; null if it is neither.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? DiskProblem,
     ClusterMemberBody[] Members,
     BackupBody? Backup,
     LoadBody Load
@@ -69,6 +73,8 @@ internal sealed record ClusterMemberBody(
     [property: JsonIgnore(Condition = Never)]
         int? StateVersion,
     [Described("Its disk space, as last reported; only the leader knows.")] MemberDiskBody? Disk,
+    [Described("The trouble that it has reported in the last seconds; `ok` for none.", Words = typeof(DiskHealth))]
+        string DiskHealth,
     [Described(
         "A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise."
     )]

@@ -67,6 +67,8 @@ internal static class ClusterView
             api.Leaderless?.IncompleteTables ?? 0,
             status.Configuration,
             Disk: usage is null ? null : ToBody(space!, usage),
+            HttpCodes.Text(status.DiskHealth),
+            status.DiskProblem,
             Members: [.. status.Members.Select(member => ToBody(member, status.LastIndex))],
             Backup: api.Backups.Report is { } report ? ToBody(report, api.Leaderless?.TableCount) : null,
             Load: new(
@@ -142,6 +144,7 @@ internal static class ClusterView
             member.LastContactMs,
             status.StateVersion,
             Disk: status.DiskSpace is { } freeSpace ? new(freeSpace.Free, freeSpace.IsLow) : null,
+            HttpCodes.Text(status.DiskHealth),
             Snapshot: status.Snapshot is { } snapshot
                 ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksSpace)
                 : null

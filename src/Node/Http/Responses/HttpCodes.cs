@@ -151,6 +151,16 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(mode),
         };
 
+    /// <summary>The name of a disk's health in the API.</summary>
+    public static string Text(DiskHealth health) =>
+        health switch
+        {
+            DiskHealth.Ok => "ok",
+            DiskHealth.Slow => "slow",
+            DiskHealth.Stalled => "stalled",
+            _ => throw Expect.Unhandled(health),
+        };
+
     /// <summary>The name of a role in the API.</summary>
     public static string Text(Role role) =>
         role switch
