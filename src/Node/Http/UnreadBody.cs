@@ -56,8 +56,8 @@ internal static class UnreadBody
             members,
             member =>
                 settings.Contains(SettingOf(member.Name))
-                && !inEffect.Contains(MeaningOf(member))
-                && !AsksForNothing(call, verb, member)
+                && !inEffect.Contains(MeaningOf((member.Name, member.Text)))
+                && !member.Items.Select(item => (member.Name, item)).All(item => inEffect.Contains(MeaningOf(item)) || AsksForNothing(call, verb, item))
         );
         if (ignored.Name is not { } name)
         {
@@ -202,13 +202,13 @@ internal static class UnreadBody
             .Parameters.Where(static parameter => !parameter.IsInPath)
             .Select(static parameter => RequestOptionNames.ParameterOf(parameter.Name));
 
-    /// <summary>The members of a JSON object or of a form that have a value; a list once for each item.</summary>
-    private static (string Name, string Value)[] MembersOf(byte[] body)
+    /// <summary>The members of a JSON object or of a form that have a value. Only a list has several items.</summary>
+    private static (string Name, string Text, string[] Items)[] MembersOf(byte[] body)
     {
         if (StrictJson.Check(body) is not null)
         {
             _ = QueryParameters.Read(Encoding.UTF8.GetString(body), out var form);
-            return Array.FindAll(form.Remaining(), static pair => pair.Value.Length > 0);
+            return [.. form.Remaining().Where(static pair => pair.Value.Length > 0).Select(static pair => (pair.Name, pair.Value, new[] { pair.Value }))];
         }
 
         using var json = JsonDocument.Parse(body, StrictJson.Options);
@@ -219,12 +219,12 @@ internal static class UnreadBody
                 .. json
                     .RootElement.EnumerateObject()
                     .Where(static member => member.Value.ValueKind != JsonValueKind.Null)
-                    .SelectMany(static member => ItemsOf(member.Value).Select(item => (member.Name, TextOf(item)))),
+                    .Select(static member => (member.Name, TextOf(member.Value), ItemsOf(member.Value))),
             ];
     }
 
-    private static JsonElement[] ItemsOf(JsonElement value) =>
-        value.ValueKind == JsonValueKind.Array ? [.. value.EnumerateArray()] : [value];
+    private static string[] ItemsOf(JsonElement value) =>
+        value.ValueKind == JsonValueKind.Array ? [.. value.EnumerateArray().Select(TextOf)] : [TextOf(value)];
 
     private static string TextOf(JsonElement value) =>
         value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText();

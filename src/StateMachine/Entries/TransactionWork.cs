@@ -40,6 +40,9 @@ public sealed class TransactionWork(IRowReader rows)
     // The rows that conditions and operations have named by their keys.
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
 
+    // The rows that a put of the current branch has replaced, so that the rest of it can't meet their stored values.
+    private readonly HashSet<VisitedRow> _replaced = [];
+
     // The cost of each range that was scanned in full, so that naming it again needs no second scan.
     private readonly Dictionary<(string Table, string Start, string End), (long Work, long Bytes)> _costByRange = [];
 
@@ -145,7 +148,20 @@ public sealed class TransactionWork(IRowReader rows)
         ImmutableArray<Condition> conditions,
         ImmutableArray<Operation> then,
         ImmutableArray<Operation> otherwise
-    ) => conditions.SelectMany(CountCondition).Concat(then.Concat(otherwise).SelectMany(CountOperation));
+    )
+    {
+        IEnumerable<bool>[] parts = [conditions.SelectMany(CountCondition), then.SelectMany(CountOperation), otherwise.SelectMany(CountOperation)];
+        _replaced.Clear();
+        foreach (var part in parts)
+        {
+            foreach (var step in part)
+            {
+                yield return step;
+            }
+
+            _replaced.Clear();
+        }
+    }
 
     private IEnumerable<bool> CountCondition(Condition condition)
     {
@@ -184,12 +200,17 @@ public sealed class TransactionWork(IRowReader rows)
 
     /// <summary>
     /// Counts a put. It reads nothing, but later operations on its row will find a value of its length. A longer value
-    /// still counts, whether it is stored or comes from another put, because this one may not run.
+    /// still counts outside its branch, because that branch may not run.
     /// </summary>
     private IEnumerable<bool> CountPut(Operation.Put put)
     {
         var row = GetOrAddRow(put.Table, put.Key);
         row.Length = Math.Max(row.Length, put.Value.Length);
+        if (!put.KeyIsRevision)
+        {
+            _replaced.Add(row);
+        }
+
         return [];
     }
 
@@ -227,10 +248,11 @@ public sealed class TransactionWork(IRowReader rows)
     private VisitedRow MarkAsRead(string table, ReadOnlyMemory<byte> key)
     {
         var row = GetOrAddRow(table, key);
-        if (!row.IsRead)
+        row.IsRead = true;
+        if (!row.HasStoredLength && !_replaced.Contains(row))
         {
             row.Length = Math.Max(row.Length, rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0);
-            row.IsRead = true;
+            row.HasStoredLength = true;
         }
 
         return row;
@@ -404,6 +426,8 @@ public sealed class TransactionWork(IRowReader rows)
         /// The greatest length that its value may have. The stored value counts only once it is read.
         /// </summary>
         public long Length { get; set; }
+
+        public bool HasStoredLength { get; set; }
 
         /// <summary>Whether any operation or condition reads it.</summary>
         public bool IsRead { get; set; }

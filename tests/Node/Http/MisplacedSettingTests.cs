@@ -52,6 +52,7 @@ public sealed class MisplacedSettingTests
     [InlineData("PUT", "/v1/locks/l?owner=j%C3%BCrgen", """{"fence":2,"lease":2,"ttl":"1m"}""", 200)]
     [InlineData("PUT", "/v1/locks/l?owner=other", """{"ttl":"1m"}""", 400)]
     [InlineData("GET", "/v1/kv/a", """{"consistency":"linearizable"}""", 200)]
+    [InlineData("GET", "/v1/kv?prefix=[1]", """{"prefix":[1]}""", 200)]
     [InlineData("GET", "/v1/kv?keys", """{"keys":true,"count":false,"order":"asc","prefix":""}""", 200)]
     [InlineData("POST", "/v1/subscriptions/s/take", """{"most":100,"worker":"w"}""", 200)]
     [InlineData("POST", "/v1/subscriptions/s/take", """{"most":1}""", 400)]
