@@ -358,7 +358,8 @@ internal sealed partial class PeerServer(
                     readIndex.Index,
                     readIndex.LastIndex,
                     clocks.WallClockMs,
-                    clocks.ClusterTimeMs
+                    clocks.ClusterTimeMs,
+                    readIndex.VotersCatchingUp
                 );
 
             case (PeerChannel.Orders, FrameKind.TakeOver):

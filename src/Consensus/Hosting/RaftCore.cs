@@ -334,7 +334,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     {
         await KnownLeader.WaitForFirstCommitAsync(token);
         return await LeaderIndex.GetAsync(token) is { } index
-            ? new ReadIndexReply(index, _storage.Log.LastIndex)
+            ? new ReadIndexReply(index, _storage.Log.LastIndex, Peers.Others.Count(static voter => voter.IsCatchingUp))
             : null;
     }
 

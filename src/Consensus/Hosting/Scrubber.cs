@@ -1,8 +1,8 @@
 using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Reads;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Hosting;
@@ -92,10 +92,14 @@ internal sealed partial class Scrubber(
     /// <summary>Whether there is a leader, and a majority of the voters responds without this node.</summary>
     private async Task<bool> IsDispensableAsync()
     {
-        // Only a leader knows which nodes are being rebuilt.
-        var others = core.Peers.Others.Where(voter => !core.Raft.IsLeading || voter.Recovery == RecoveryStage.Done);
-        var responses = await Task.WhenAll(others.Select(one => VoterReach.RespondsAsync(one.Link!, _stopping.Token)));
-        return core.Raft.Leader is not null && responses.Count(yes => yes) > core.Peers.VoterNames.Length / 2;
+        var token = _stopping.Token;
+        var responses = await Task.WhenAll(core.Peers.Others.Select(one => VoterReach.RespondsAsync(one.Link!, token)));
+
+        // Only the leader knows which nodes are being rebuilt.
+        var confirmed = core.Raft.Leader?.Link is { } leader
+            ? await FollowerReadIndex.GetAsync(leader, token)
+            : await core.ReadIndexAsync(token);
+        return confirmed is { VotersCatchingUp: var unfit } && responses.Count(yes => yes) - unfit > core.Peers.VoterNames.Length / 2;
     }
 
     private async Task<Failure?> CheckRowsAsync(Func<string> folder)

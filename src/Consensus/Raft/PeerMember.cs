@@ -122,6 +122,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     /// </summary>
     public RecoveryStage Recovery { get; private set; }
 
+    /// <summary>Whether it is being rebuilt or gets a snapshot, and so can't stand in for another voter.</summary>
+    public bool IsCatchingUp => Recovery != RecoveryStage.Done || Snapshots?.Progress is not null;
+
     /// <summary>Called when the member is added to the library's list of voters.</summary>
     public void Attach(RaftNode to) => _node = to;
 

@@ -143,7 +143,8 @@ internal readonly record struct StateAt(long Index, Hash128 Hash);
 /// Its commit index before the round: a read that waits for it sees every acknowledged write.
 /// </param>
 /// <param name="LastIndex">The last index of its log after the round.</param>
-internal readonly record struct ReadIndexReply(long Index, long LastIndex);
+/// <param name="VotersCatchingUp">How many voters are being rebuilt or get a snapshot; 0 from an older leader.</param>
+internal readonly record struct ReadIndexReply(long Index, long LastIndex, long VotersCatchingUp = 0);
 
 /// <summary>A piece of a snapshot's file.</summary>
 /// <param name="File">The file's number.</param>

@@ -270,6 +270,8 @@ internal sealed class PeerLink : IPeerLink
         var reader = SpanReader.OfUntrusted(body.Span);
         var readIndex = new ReadIndexReply(Index: reader.I64(), LastIndex: reader.I64());
         var clock = reader.Remaining > 0 ? reader.I64() : 0;
-        return (readIndex.Index > 0 ? readIndex : null, clock, reader.Remaining > 0 ? reader.I64() : 0);
+        var time = reader.Remaining > 0 ? reader.I64() : 0;
+        readIndex = readIndex with { VotersCatchingUp = reader.Remaining > 0 ? reader.I64() : 0 };
+        return (readIndex.Index > 0 ? readIndex : null, clock, time);
     }
 }
