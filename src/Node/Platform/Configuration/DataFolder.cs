@@ -104,6 +104,10 @@ public sealed class DataFolder : IDisposable
             {
                 return Fault(Path, conflict);
             }
+            else if (File.Exists(UnfinishedRecoveryOf(Path, _identity.Epoch)))
+            {
+                return Fault(Path, "is half recovered, because 'raftctl recover' was interrupted: run it again");
+            }
 
             // Write the pid last, so that a rejected folder stays unchanged.
             File.WriteAllText(
@@ -117,6 +121,14 @@ public sealed class DataFolder : IDisposable
             return Fault(Path, $"can't be used: {OneLine.Of(unusable)}");
         }
     }
+
+    /// <summary>Where the recovery that began an epoch keeps the files that it has changed.</summary>
+    internal static string OriginalsOf(string path, int epoch) =>
+        System.IO.Path.Combine(path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
+
+    /// <summary>The file that exists until that recovery has ended.</summary>
+    internal static string UnfinishedRecoveryOf(string path, int epoch) =>
+        System.IO.Path.Combine(OriginalsOf(path, epoch), "unfinished");
 
     /// <summary>What a folder contains, except <c>lost+found</c>, which the root of a new ext4 disk has.</summary>
     internal static FileSystemInfo[] ContentOf(string path) =>

@@ -108,7 +108,7 @@ internal static class RecoverCommand
         TextWriter error
     )
     {
-        using var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)])
+        using var recovery = new Recovery([.. folders.Select(folder => SurvivingFolder.Read(folder, skips))])
         {
             RaisesRevision = raises,
             Skips = skips,

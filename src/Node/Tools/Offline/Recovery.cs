@@ -85,13 +85,19 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// <returns>Why these folders can't be recovered; null if they can.</returns>
     public string? Rehearse()
     {
+        // An interrupted recovery has already taken what it needs from the other folders.
+        if (folders.FirstOrDefault(one => one.IsHalfRecovered && WasRecoveredFromOthers(one)) is { } begun)
+        {
+            folders = [begun];
+        }
+
         string? rejection;
         while ((rejection = FindRejection()) is null)
         {
             var chosen = Newest!;
             var others = folders.Where(one => one != chosen && one.Identity is not null && !chosen.DivergesFrom(one));
             _trial?.Dispose();
-            _trial = new RecoveryTrial([chosen, .. others], Skips);
+            _trial = new RecoveryTrial([chosen, .. others], Skips.Where(index => !chosen.HasLeftOut(index)).ToHashSet());
             if (_trial.Run() is { } lack)
             {
                 folders = folders.Replace(chosen, chosen.WithProblem(lack));
@@ -134,8 +140,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         if (clusters.Count > 1)
         {
             var advice = folders.FirstOrDefault(WasRecoveredFromOthers) is { } recovered
-                ? $". {recovered.Path} was already recovered from the others. If that was interrupted, "
-                    + "run recover with only that folder, before you start its node"
+                ? $". {recovered.Path} was already recovered from the others"
                 : "";
             return $"these folders are of different clusters: {string.Join("; ", clusters)}{advice}";
         }
@@ -146,16 +151,15 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
-    private bool WasRecoveredFromOthers(SurvivingFolder folder)
-    {
-        var file = Path.Combine(OriginalsFolder(folder, folder.Identity?.Epoch ?? 0), SurvivingFolder.IdentityName);
-        return File.Exists(file)
-            && NodeIdentity.Read(File.ReadAllBytes(file)) is { } before
-            && folders.Any(other => other.Identity?.ClusterId == before.ClusterId);
-    }
-
-    private static string OriginalsFolder(SurvivingFolder folder, int epoch) =>
-        Path.Combine(folder.Path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
+    /// <summary>Whether a folder once belonged to the cluster of another. Each repeated recovery adds an epoch.</summary>
+    private bool WasRecoveredFromOthers(SurvivingFolder folder) =>
+        folders.Any(other =>
+            other.Identity is { } old
+            && old.Epoch < folder.Identity?.Epoch
+            && Path.Combine(DataFolder.OriginalsOf(folder.Path, old.Epoch + 1), SurvivingFolder.IdentityName) is var file
+            && File.Exists(file)
+            && NodeIdentity.Read(File.ReadAllBytes(file))?.ClusterId == old.ClusterId
+        );
 
     /// <summary>Runs the recovery, after <see cref="Rehearse"/> has succeeded.</summary>
     /// <param name="now">The current time.</param>
@@ -196,6 +200,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             RaisedTo = ForkAsync(chosen, newIdentity, trial.Fork, raises, now).GetAwaiter().GetResult();
             var rowsFolder = newRows ?? (chosen.Pointer ?? StorePointer.First).Folder;
             Site = RestoredSite.Finish(chosen.Path, rowsFolder, newIdentity, ReplacesSite);
+            LocalDisk.Instance.Delete(DataFolder.UnfinishedRecoveryOf(chosen.Path, newIdentity.Epoch));
+            LocalDisk.Instance.SyncFolder(DataFolder.OriginalsOf(chosen.Path, newIdentity.Epoch));
             audit
                 .EndAsync(
                     entry,
@@ -235,6 +241,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         };
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));
+        SmallFile.Replace(disk, DataFolder.UnfinishedRecoveryOf(chosen.Path, identity.Epoch), []);
 
         // A lineage names a former cluster by its history id: its cluster id XOR the random number (Origin) that it
         // drew at its creation.
@@ -276,7 +283,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// </summary>
     private static async Task SwitchToRowsAsync(SurvivingFolder chosen, string rows, NodeIdentity identity)
     {
-        const string reason = "'raftctl recover' was interrupted: run it again, with only this folder";
+        const string reason = "'raftctl recover' was interrupted: run it again";
         var pointer = new StorePointer(rows, chosen.Last.Index, chosen.Last.Term, RebuildPhase.Clearing, reason);
         pointer.Write(LocalDisk.Instance, chosen.Path);
         await using var storage = await OpenAsync(chosen, identity);
@@ -359,7 +366,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     private static string SaveOriginals(SurvivingFolder chosen, int epoch)
     {
         var disk = LocalDisk.Instance;
-        var originalsFolder = OriginalsFolder(chosen, epoch);
+        var originalsFolder = DataFolder.OriginalsOf(chosen.Path, epoch);
         disk.CreateFolder(originalsFolder);
         foreach (var name in _changedFiles)
         {

@@ -72,9 +72,15 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>Whether a cluster can be recovered from it.</summary>
     public bool IsUsable => Problems.IsEmpty;
 
+    public bool IsHalfRecovered => Identity is { } own && File.Exists(DataFolder.UnfinishedRecoveryOf(Path, own.Epoch));
+
     private long? LogBase { get; init; }
 
-    public static SurvivingFolder Read(string path)
+    /// <summary>The first entry of an unreadable end of the log, if the operator has given that end up.</summary>
+    private long? AbandonedFrom { get; init; }
+
+    /// <param name="skips">The entries that the operator gives up.</param>
+    public static SurvivingFolder Read(string path, IReadOnlySet<long> skips)
     {
         var found = new SurvivingFolder(System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path)));
         if (!Directory.Exists(found.Path))
@@ -89,7 +95,7 @@ internal sealed record SurvivingFolder(string Path)
 
         try
         {
-            return found.ReadIdentity().ReadPointer().ReadLog().ReadRows().ReadMembers();
+            return found.ReadIdentity().ReadPointer().ReadLog(skips).ReadRows().ReadMembers();
         }
         catch (Exception unread)
             when (unread is IOException or UnauthorizedAccessException or StorageException or LogDamageException)
@@ -120,6 +126,9 @@ internal sealed record SurvivingFolder(string Path)
                 )
             );
     }
+
+    /// <summary>Whether an entry that is to be skipped is gone from the log already.</summary>
+    public bool HasLeftOut(long index) => index == AbandonedFrom || (IsHalfRecovered && index <= Pointer!.Index);
 
     public SurvivingFolder WithProblem(string problem) => this with { Problems = Problems.Add(problem) };
 
@@ -156,7 +165,7 @@ internal sealed record SurvivingFolder(string Path)
         };
     }
 
-    private SurvivingFolder ReadLog()
+    private SurvivingFolder ReadLog(IReadOnlySet<long> skips)
     {
         if (LogTool.LogLocation.Find(Path, out var problem) is not { } location)
         {
@@ -189,9 +198,15 @@ internal sealed record SurvivingFolder(string Path)
             return found.WithProblem("it has no vote file that fits its log");
         }
 
-        return found.Damage.IsEmpty || remains.Exists(one => one is { HasEnd: true, Last.Index: > 0 })
-            ? found
-            : found.WithProblem("the end of its log is lost");
+        if (found.Damage.IsEmpty || remains.Exists(one => one is { HasEnd: true, Last.Index: > 0 }))
+        {
+            return found;
+        }
+
+        var lost = index + 1;
+        return skips.Contains(lost)
+            ? found.WithDamage($"the end of its log is LEFT OUT, from entry {lost}; it may have been acknowledged") with { AbandonedFrom = lost }
+            : found.WithProblem($"the end of its log is lost. If no other folder has it, give it up with {RecoverCommand.Skip} {lost}");
     }
 
     private SurvivingFolder ReadRows()
@@ -220,7 +235,7 @@ internal sealed record SurvivingFolder(string Path)
             Lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Time),
             AppliedIndex = Math.Max(rows.Index, new CommitMarker(LocalDisk.Instance, Path).Read()?.Index ?? 0),
         };
-        return rows.Index > last.Index && !(pointer.HasAside && Term >= rows.Term)
+        return rows.Index > last.Index && !((pointer.HasAside || AbandonedFrom is not null) && Term >= rows.Term)
             ? found.WithProblem(
                 $"its rows stand at entry {rows.Index}, and its log ends at {last.Index}: the log lost its end"
             )

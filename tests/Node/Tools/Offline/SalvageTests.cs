@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.StateMachine;
@@ -97,6 +98,39 @@ public sealed class SalvageTests : IDisposable
         await RecoversAllButAsync(180);
     }
 
+    [Fact]
+    public async Task End_of_the_log_that_is_sound_nowhere_can_be_left_out()
+    {
+        await MakeAsync();
+        Array.ForEach(Folders, data => FlipEntry(data, Last));
+        await IsRejectedAsync("give it up with --skip-entry 200");
+        Assert.Contains("LEFT OUT", await RecoversAllButAsync(Last), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Interrupted_recovery_lets_no_node_start_and_can_be_repeated()
+    {
+        await MakeAsync(190);
+
+        // The pointer to the new rows is written after the new identity, and fails here.
+        var obstacle = Directory.CreateDirectory(Path.Combine(Folders[2], "store.current.new"));
+        Assert.NotEqual(ExitCode.Ok, (await RunAsync(["--skip-entry", "190"])).Code);
+        obstacle.Delete();
+
+        Assert.Contains("half recovered", Start(Folders[2]), StringComparison.Ordinal);
+        await RecoversAllButAsync(190);
+        Assert.Null(Start(Folders[2]));
+
+        static string? Start(string data)
+        {
+            Assert.Null(DataFolder.Open(data, out var folder));
+            using (folder)
+            {
+                return folder!.Claim(folder.Identity, SpecifiedOptions.All)?.ToString();
+            }
+        }
+    }
+
     private static string ValueOf(int index) => new Random(index).GetHexString(1000);
 
     private static void FlipEntry(string data, long index)
@@ -151,7 +185,8 @@ public sealed class SalvageTests : IDisposable
         var data = Folders.Single(one => Directory.Exists(Path.Combine(one, "before-epoch-2")));
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Null(storage.RebuildReason);
-        Assert.Equal((Last + 1, Last), (storage.Log.FirstIndex, storage.Rows.Applied.Index));
+        var last = skipped.Contains(Last) ? Last - 1 : Last;
+        Assert.Equal((last + 1, last), (storage.Log.FirstIndex, storage.Rows.Applied.Index));
         var survey = StoreSurvey.Of(storage.Folders.Current, TestContext.Current.CancellationToken);
         Assert.Equal(Last - skipped.Length, survey.Tables.Single().Rows);
         Assert.All(
