@@ -59,6 +59,9 @@ public sealed record NodeReport
     /// <summary>The damage that the last check of its files found; null for none.</summary>
     public string? Damage { get; init; }
 
+    /// <summary>The members for which this leader has stopped holding its log; null from an older node.</summary>
+    public IReadOnlyList<string>? TooSlowMembers { get; init; }
+
     /// <summary>The routes and background tasks that have most recently met a bug; null from an older node.</summary>
     public IReadOnlyList<InternalErrorInfo>? InternalErrors { get; init; }
 

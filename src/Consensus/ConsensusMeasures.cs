@@ -29,6 +29,9 @@ public sealed class ConsensusMeasures
     /// <summary>The damage that the last pass of scrubbing found; null for none.</summary>
     public string? Damage { get; internal set; }
 
+    /// <summary>The members for which this leader has stopped holding its log, until they catch up.</summary>
+    public IReadOnlyList<string> TooSlowMembers { get; internal set; } = [];
+
     /// <summary>How often the leader changed, as this node saw it.</summary>
     public Tally LeaderChanges { get; } = new();
 

@@ -31,5 +31,8 @@ public sealed record RowSnapshot(
     Action Release
 ) : IDisposable
 {
+    /// <summary>Cancelled when the node needs the copy's space. Its reader must then stop, and dispose of it.</summary>
+    public CancellationToken Revoked { get; init; }
+
     public void Dispose() => Release();
 }

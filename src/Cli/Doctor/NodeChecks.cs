@@ -112,6 +112,18 @@ internal static class NodeChecks
 
     private static IEnumerable<Finding> Snapshot(ExaminedNode node)
     {
+        foreach (var member in node.Report?.TooSlowMembers ?? [])
+        {
+            yield return new Finding(
+                Severity.Warning,
+                "lag",
+                member,
+                $"it can't catch up: {node.Name} has stopped holding its log for it",
+                $"Its disk or its link from {node.Name} is too slow for the writes. Speed those up, raise --snapshot-rate, "
+                    + "or give the voters more disk space."
+            );
+        }
+
         var status = node.View.Status;
 
         // The node's own entry among the members shows a snapshot that it could not receive. That matters only until

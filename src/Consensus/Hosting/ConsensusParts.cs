@@ -109,7 +109,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             log,
             storage.CommitMarker,
             configurations,
-            snapshots,
+            new Retention(log, core.Peers, snapshots, () => raft.IsLeading ? votes.Term : null, options, time, logger),
             options,
             stopOnStoreFailure,
             time,

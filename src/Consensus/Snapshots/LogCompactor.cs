@@ -15,7 +15,7 @@ internal sealed partial class LogCompactor(
     IRaftLog log,
     CommitMarker commitMarker,
     ConfigurationStore configurations,
-    SnapshotCache snapshots,
+    Retention retention,
     ConsensusOptions options,
     Action<int, string> stop,
     TimeProvider time,
@@ -28,6 +28,10 @@ internal sealed partial class LogCompactor(
     private Task _running = Task.CompletedTask;
     private long _snapshotIndex = machine.Persisted.Index;
     private long _snapshotAt = time.GetTimestamp();
+
+    // The first entry that the last snapshot has left for this node's own needs, and the one that the log was last cut at.
+    private long _keptAnyway;
+    private long _droppedBefore;
 
     /// <summary>Starts the background task.</summary>
     public void Start() =>
@@ -56,6 +60,10 @@ internal sealed partial class LogCompactor(
                 {
                     // RocksDB flushes its memory, which may take a while. Writes continue meanwhile.
                     await Task.Run(TakeSnapshot, CancellationToken.None);
+                }
+                else
+                {
+                    Truncate();
                 }
             }
         }
@@ -86,7 +94,7 @@ internal sealed partial class LogCompactor(
     /// </summary>
     private bool WouldFreeSpace() =>
         options.DiskSpace?.Invoke() is { IsLow: true } space
-        && log.FirstIndexRetaining(bytes: 0) > log.FirstIndex
+        && log.FirstIndexRetaining(bytes: 0) > Math.Max(log.FirstIndex, _keptAnyway)
         && space.Free > log.BytesFrom(_snapshotIndex + 1);
 
     private void TakeSnapshot()
@@ -94,24 +102,27 @@ internal sealed partial class LogCompactor(
         machine.Flush();
         var persisted = machine.Persisted;
 
-        // Three limits apply. Entries that are not in the flushed rows stay. A tail stays for lagging followers, unless
-        // the disk is low. And the entries after a snapshot that is being sent stay, because its receiver needs them.
-        var firstNotFlushed = persisted.Index + 1;
+        // Entries that are not in the flushed rows stay. A tail stays for followers that are away, unless the disk is low.
         var firstOfTail = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
-        var firstAfterSentSnapshot = (snapshots.LowestIndex + 1) ?? long.MaxValue;
-        var dropBefore = Math.Min(firstNotFlushed, Math.Min(firstOfTail, firstAfterSentSnapshot));
-        var firstIndex = log.FirstIndex;
-        if (dropBefore > firstIndex)
-        {
-            // The entries may include lists of members, and the last of those must outlive them.
-            configurations.BeforeCompaction(log, dropBefore - 1);
-            log.DropBefore(dropBefore);
-        }
-
+        _keptAnyway = Math.Min(persisted.Index + 1, firstOfTail);
+        Truncate();
         _snapshotIndex = persisted.Index;
         _snapshotAt = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
-        Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(dropBefore, firstIndex), log.LastIndex);
+        var first = Math.Max(_droppedBefore, log.FirstIndex);
+        Log.Taken(logger, persisted.Index, persisted.Revision, first, log.LastIndex);
+    }
+
+    private void Truncate()
+    {
+        var first = retention.Enforce(_keptAnyway);
+        if (first > Math.Max(_droppedBefore, log.FirstIndex))
+        {
+            // The entries may include lists of members, and the last of those must outlive them.
+            configurations.BeforeCompaction(log, first - 1);
+            log.DropBefore(first);
+            _droppedBefore = first;
+        }
     }
 
     private static partial class Log

@@ -7,8 +7,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
 /// Caches the checkpoints (copies) of this node's rows that are being sent as snapshots or backups. Several users share
-/// one copy. It stays for a while after its last use, so that an interrupted transfer can resume. The log after a copy
-/// is retained for as long as the copy, because its receiver needs those entries next.
+/// one copy. It stays for a while after its last use, so that an interrupted transfer can resume.
 /// </summary>
 internal sealed class SnapshotCache(
     IStateMachine machine,
@@ -31,17 +30,26 @@ internal sealed class SnapshotCache(
     private readonly List<CachedSnapshot> _copies = [];
     private bool _disposed;
 
-    /// <summary>
-    /// The lowest index of any copy; null when there is none. The log must keep the entries after it.
-    /// </summary>
-    public long? LowestIndex
+    /// <summary>The size of a copy that was made now.</summary>
+    public long RowBytes() => new DirectoryInfo(folders.Current).EnumerateFiles().Sum(file => file.Exists ? file.Length : 0);
+
+    /// <summary>The space that only a copy takes. It consists of hard links, so those are the files that the store has replaced.</summary>
+    public long BytesHeldBy(CachedSnapshot? copy) =>
+        copy?.Manifest.Files.Where(file => !File.Exists(Path.Combine(folders.Current, file.Name))).Sum(file => file.Length) ?? 0;
+
+    /// <summary>Ends all uses of the copies that hold too many bytes, and removes them.</summary>
+    public void RevokeUnless(Func<long, bool> mayHold)
     {
-        get
+        CachedSnapshot[] copies;
+        lock (_gate)
         {
-            lock (_gate)
-            {
-                return _copies.Count == 0 ? null : _copies.Min(copy => copy.Manifest.Position.Index);
-            }
+            copies = [.. _copies];
+        }
+
+        foreach (var copy in copies.Where(copy => copy.Revocation.IsCancellationRequested || !mayHold(BytesHeldBy(copy))))
+        {
+            copy.Revocation.Cancel();
+            Expire(copy);
         }
     }
 
@@ -107,6 +115,7 @@ internal sealed class SnapshotCache(
         {
             var copy = _copies.FindLast(copy =>
                 copy.Manifest.Position.Index >= atLeast
+                && !copy.Revocation.IsCancellationRequested
                 && (copy == resumable || time.GetElapsedTime(copy.MadeAt) < _maxAge)
             );
             if (copy is not null)
@@ -194,6 +203,9 @@ internal sealed class CachedSnapshot(string folder, SnapshotManifest manifest, l
     public SnapshotManifest Manifest => manifest;
 
     public long MadeAt => madeAt;
+
+    /// <summary>Cancelled when the node needs the copy's space.</summary>
+    public CancellationTokenSource Revocation { get; } = new();
 
     /// <summary>The number of current users. Guarded by the cache's lock.</summary>
     public int Users { get; set; }

@@ -49,10 +49,12 @@ internal sealed partial class SnapshotSender(
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(30);
 
+    private static readonly TimeSpan _yieldPause = TimeSpan.FromMilliseconds(20);
+
     private readonly CancellationTokenSource _disposing = new();
 
-    // The copy of an interrupted transfer. The next one reuses it, so that the follower keeps what it has received.
-    private CachedSnapshot? _resumable;
+    // The running or last transfer; null once it is abandoned.
+    private volatile Transfer? _transfer;
 
     // 1 while a transfer runs, and otherwise 0.
     private int _isRunning;
@@ -63,6 +65,20 @@ internal sealed partial class SnapshotSender(
 
     /// <summary>The progress of the transfer; null when nothing is being sent.</summary>
     public SnapshotProgress? Progress { get; private set; }
+
+    /// <summary>
+    /// The copy of a running or interrupted transfer. The next one reuses it, so that the follower keeps what it has.
+    /// </summary>
+    public CachedSnapshot? Copy { get; private set; }
+
+    /// <summary>Whether it sends only with the rate that the other transfers leave unused.</summary>
+    public bool Yields { get; set; }
+
+    /// <summary>The entry after which the follower needs the log, given a snapshot of that term; 0 for none.</summary>
+    public long IndexIn(long term) => _transfer is { } last && last.Term == term ? last.Index : 0;
+
+    /// <summary>Ends a running transfer, and gives up its copy and the log after it.</summary>
+    public void Abandon() => Interlocked.Exchange(ref _transfer, null)?.Ending.Cancel();
 
     /// <summary>Starts to send a snapshot, unless a transfer is running or has just failed.</summary>
     public void StartIfIdle(long term)
@@ -91,15 +107,18 @@ internal sealed partial class SnapshotSender(
     private async Task RunAsync(long term)
     {
         var startedAt = time.GetTimestamp();
+
+        // The copy must reach the entry before the log's first one, so that the log can continue from it.
+        var transfer = _transfer = new Transfer(term) { Index = log.FirstIndex - 1 };
         try
         {
-            // The copy must reach the entry before the log's first one, so that the log can continue from it.
-            var copy = await cache.AcquireAsync(log.FirstIndex - 1, _resumable, _disposing.Token);
-            _resumable = copy;
+            var copy = await cache.AcquireAsync(transfer.Index, Copy, _disposing.Token);
+            (Copy, transfer.Index) = (copy, copy.Manifest.Position.Index);
+            using var ending = CancellationTokenSource.CreateLinkedTokenSource(_disposing.Token, transfer.Ending.Token, copy.Revocation.Token);
             try
             {
-                await SendAsync(copy, term, _disposing.Token);
-                _resumable = null;
+                await SendAsync(copy, term, ending.Token);
+                Copy = null;
                 _retryPause = TimeSpan.Zero;
             }
             finally
@@ -112,12 +131,8 @@ internal sealed partial class SnapshotSender(
             // The follower's disk is too full. Drop the copy: it would pin the space of rows that are deleted
             // meanwhile, and a later one may fit. Making a copy reads all rows, so pause for ten times as long as this
             // attempt took: after 20 s of work, for 200 s.
-            cache.Expire(_resumable!);
             var cooldown = time.GetElapsedTime(startedAt) * 10;
-            _resumable = null;
-            _retryPause = cooldown > _maxPause ? cooldown : _maxPause;
-            measures.SnapshotsInterrupted.Add();
-            Log.Broken(logger, to.Id, full.Message);
+            GiveUp(cooldown > _maxPause ? cooldown : _maxPause, full.Message);
         }
         catch (Exception broken) when (broken is PeerUnavailableException or SnapshotRejectedException or IOException)
         {
@@ -132,9 +147,7 @@ internal sealed partial class SnapshotSender(
         catch (StorageException full) when (full.Fault == StorageFault.DiskFull)
         {
             // This node has no space for a copy. Its rows are intact, so it only tries again later.
-            _retryPause = _maxPause;
-            measures.SnapshotsInterrupted.Add();
-            Log.Broken(logger, to.Id, full.Message);
+            GiveUp(_maxPause, full.Message);
         }
         catch (StorageException failed)
         {
@@ -143,6 +156,11 @@ internal sealed partial class SnapshotSender(
         catch (OperationCanceledException) when (_disposing.IsCancellationRequested)
         {
             // This node is stopping.
+        }
+        catch (OperationCanceledException)
+        {
+            var leads = currentTerm() == term;
+            GiveUp(leads ? _maxPause : _firstPause, leads ? "this node no longer holds it" : "this node leads no more");
         }
         catch (Exception unexpected)
         {
@@ -156,6 +174,33 @@ internal sealed partial class SnapshotSender(
             _endedAt = time.GetTimestamp();
             Volatile.Write(ref _isRunning, 0);
         }
+    }
+
+    private void GiveUp(TimeSpan pause, string reason)
+    {
+        if (Copy is { } copy)
+        {
+            cache.Expire(copy);
+        }
+
+        (Copy, _transfer, _retryPause) = (null, null, pause);
+        measures.SnapshotsInterrupted.Add();
+        Log.Broken(logger, to.Id, reason);
+    }
+
+    private async Task WaitForRateAsync(int bytes, CancellationToken token)
+    {
+        while (Yields)
+        {
+            if (rate.TryTake(bytes))
+            {
+                return;
+            }
+
+            await Task.Delay(_yieldPause, token);
+        }
+
+        await rate.TakeAsync(bytes, token);
     }
 
     // Sends the manifest (the list of files), then the files, and finally the order to install. The follower steers: a
@@ -231,7 +276,7 @@ internal sealed partial class SnapshotSender(
                 do
                 {
                     var length = (int)Math.Min(ChunkBytes, fileLength - offset);
-                    await rate.TakeAsync(Math.Max(1, length), token);
+                    await WaitForRateAsync(Math.Max(1, length), token);
                     var frame = ReadChunkFrame(file, manifest.Id, fileNumber, offset, length, term);
                     inFlight.Enqueue((CallAsync(frame, term, _chunkLimit, token), length));
                     offset += length;
@@ -322,6 +367,13 @@ internal sealed partial class SnapshotSender(
     /// <summary>How many bytes of the snapshot the follower has, according to its reply.</summary>
     private static long BytesReceived(SnapshotManifest manifest, in SnapshotReply reply) =>
         reply.Response == SnapshotResponse.Continue ? manifest.BytesBefore(reply.File, reply.Offset) : manifest.Bytes;
+
+    private sealed record Transfer(long Term)
+    {
+        public long Index { get; set; }
+
+        public CancellationTokenSource Ending { get; } = new();
+    }
 
     private sealed class SnapshotRejectedException(string message) : Exception(message)
     {

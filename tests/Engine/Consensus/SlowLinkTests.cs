@@ -123,6 +123,36 @@ public sealed class SlowLinkTests
         Assert.Equal(0, measures.SnapshotsInterrupted.Count);
     }
 
+    [Fact, Long]
+    public async Task Follower_that_is_behind_a_flush_of_the_rows_needs_no_snapshot()
+    {
+        await using var cluster = TestCluster.Make(3);
+        var measures = new ConsensusMeasures();
+        var isSlow = true;
+        await using var relay = new Relay(
+            cluster.Members[2],
+            (_, isRequest, bytes) => Task.Delay(isRequest && isSlow ? bytes / 200 : 0, Cancellation)
+        );
+        var leader = await StartAsync(
+            cluster,
+            relay,
+            one => one with { SnapshotBytes = 1 << 20, RetainedLogBytes = 0, Measures = measures }
+        );
+        for (var at = 0; at < 160; at++)
+        {
+            Assert.IsType<Proposal.Done>(
+                await leader.ProposeAsync(RandomPut(at, 256 << 10), Durability.Quorum, Cancellation)
+            );
+        }
+
+        await Eventually.HoldsAsync("the rows are flushed", () => cluster.Rows("n1").Persisted.Index > 150);
+        isSlow = false;
+
+        await cluster["n3"].WaitForAppliedAsync(leader.Status.LastIndex, Cancellation);
+        await Eventually.HoldsAsync("the log is cut without a further write", () => leader.Status.FirstIndex > 140);
+        Assert.Equal(0, measures.SnapshotBytesSent.Count);
+    }
+
     [Fact]
     public async Task Silence_times_out_all_calls_in_flight()
     {

@@ -160,7 +160,7 @@ public sealed class BackupSource(
                 snapshots.CopyRate,
                 new BackupResources(copy, leaderlessRows),
                 (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows)
-            );
+            ) { Revoked = copy.Revoked };
         }
         catch
         {

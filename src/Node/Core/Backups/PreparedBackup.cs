@@ -25,14 +25,25 @@ internal sealed class PreparedBackup(
     /// <summary>How many bytes were written so far. Any thread may ask.</summary>
     public long WrittenBytes => _writer?.Written ?? 0;
 
+    /// <inheritdoc cref="RowSnapshot.Revoked"/>
+    public CancellationToken Revoked { get; init; }
+
     /// <summary>Writes it.</summary>
     /// <returns>Its length in bytes, and the SHA-256 of the whole backup.</returns>
     public async Task<(long Bytes, byte[] Hash)> WriteAsync(Stream target, CancellationToken token)
     {
         using var writer = new BackupWriter(target, rate);
         _writer = writer;
-        var hash = await write(writer, token);
-        return (writer.Written, hash);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(token, Revoked);
+        try
+        {
+            var hash = await write(writer, ending.Token);
+            return (writer.Written, hash);
+        }
+        catch (OperationCanceledException) when (Revoked.IsCancellationRequested)
+        {
+            throw new IOException("the backup was too slow: the node needs the space of the old files that it held");
+        }
     }
 
     public void Dispose() => resources.Dispose();

@@ -79,6 +79,7 @@ internal static class NodeView
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             LostPositionAt: TimeOf(api.SessionHistory.LostPositionAt),
             Damage: api.Diagnosis.Metrics.Consensus.Damage,
+            TooSlowMembers: [.. api.Diagnosis.Metrics.Consensus.TooSlowMembers],
             InternalErrors: Array.ConvertAll(
                 api.Failures.ReadRecent(),
                 static error => new InternalErrorBody(error.Source, error.Reason, error.At, error.Count)

@@ -145,6 +145,58 @@ public sealed class SnapshotTests
     }
 
     [Fact, Long]
+    public async Task Slow_transfer_holds_the_log_only_while_the_disk_has_room()
+    {
+        var space = new DiskSpace(1L << 40, 1L << 40, Reserve: 0, Working: 0, IsLow: false);
+        var measures = new Dictionary<Member, ConsensusMeasures>();
+        await using var cluster = await StartAsync(
+            3,
+            options => Often(options) with { SnapshotBytesPerSecond = 16 << 10, SnapshotBurstBytes = 0, DiskSpace = () => space, Measures = measures[options.Self] = new() }
+        );
+        var leader = await cluster.LeaderAsync(Cancellation);
+        var (late, seen) = (Other(cluster, leader), measures[leader.Status.Self]);
+        await cluster.StopAsync(late);
+        await WriteUntilCutAsync(leader, 1);
+        await cluster.StartAsync(late);
+        await Eventually.HoldsAsync("the snapshot is on its way", () => SnapshotOf(leader, late) is { Sent: > 0 });
+        Assert.Equal(1, (await leader.Core.ReadIndexAsync(Cancellation))?.VotersCatchingUp);
+        var (needed, taken) = (leader.Status.LastIndex + 1, seen.SnapshotsTaken.Count);
+
+        await WriteAsync(leader, 32, 100, 256 << 10);
+        await Eventually.HoldsAsync("the rows are flushed", () => seen.SnapshotsTaken.Count > taken);
+        Assert.InRange(leader.Status.FirstIndex, 2, needed);
+        Assert.Empty(seen.TooSlowMembers);
+
+        space = space with { Free = 1 << 20 };
+        await Eventually.HoldsAsync("the log is freed", () => leader.Status.FirstIndex > needed);
+        await Eventually.HoldsAsync("the transfer ends", () => seen.SnapshotsInterrupted.Count > 0);
+        Assert.Equal([late], seen.TooSlowMembers);
+    }
+
+    [Fact]
+    public async Task Backup_holds_no_log_and_ends_when_its_space_is_needed()
+    {
+        var space = new DiskSpace(1L << 40, 1L << 40, Reserve: 0, Working: 0, IsLow: false);
+        await using var cluster = await StartAsync(1, options => Often(options) with { DiskSpace = () => space });
+        var leader = await cluster.LeaderAsync(Cancellation);
+        await WriteAsync(leader, 4, 0, 256 << 10);
+        using var backup = await leader.TakeCopyAsync(Cancellation);
+
+        await WriteUntilCutAsync(leader, backup.Position.Index + 1);
+        Assert.False(backup.Revoked.IsCancellationRequested);
+
+        // Each copy flushes the rows, and after a few flushes the store merges its files.
+        while (backup.Files.All(file => File.Exists(Path.Combine(cluster.FolderOf("n1"), "store", file.Name))))
+        {
+            await WriteAsync(leader, 1, 0);
+            (await leader.TakeCopyAsync(Cancellation)).Dispose();
+        }
+
+        space = space with { Free = 0 };
+        await Eventually.HoldsAsync("the backup is ended", () => backup.Revoked.IsCancellationRequested);
+    }
+
+    [Fact, Long]
     public async Task A_transfer_that_broke_off_goes_on_where_it_was()
     {
         await using var cluster = await StartAsync(
