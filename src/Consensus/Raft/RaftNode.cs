@@ -3,7 +3,6 @@ using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
@@ -36,7 +35,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     // The library's usual election timeout. A campaign sets it to zero for a moment, so that it starts at once.
     private readonly TimeSpan _timeout;
 
-    // How long TakeOverAsync blocks appends at most, while it waits for its election to start.
+    // How long TakeOverAsync blocks appends at most, while it waits for its election to start. On a busy machine
+    // that can take long, and a hand-over whose election is dropped pauses writes until it times out.
     private readonly TimeSpan _campaignStartTimeout;
 
     // Held while the library's list of members is replaced.
@@ -53,7 +53,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         _peers = peers;
         _timeout = Configuration.MinTimeout(options);
-        _campaignStartTimeout = ElectionRules.SlotOf(options.ElectionTimeout);
+        _campaignStartTimeout = options.ElectionTimeout / 2;
         _stop = stop;
         Logger = new RoundLogger(logger);
     }
@@ -289,6 +289,11 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         {
             // The election has started when this node's term rises.
             var termChanged = ((PersistentLog)AuditTrail).NextTerm;
+            if (IsLeading || Term != term)
+            {
+                return;
+            }
+
             await CampaignAsync(term, token);
             await termChanged
                 .WaitAsync(_campaignStartTimeout, CancellationToken.None)

@@ -13,8 +13,8 @@ internal sealed partial class SweptSites(TestCluster eu, TestCluster us, MockRec
     private const string Admin = "token-of-the-sweep-0123456789abcdef";
 
     // A request may wait for an hour, and a feed never ends. The sweep then leaves, which is no finding.
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan _patienceWithStreams = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _streamTimeout = TimeSpan.FromMilliseconds(200);
 
     private readonly HttpClient _http = new(
         new SocketsHttpHandler
@@ -83,16 +83,16 @@ internal sealed partial class SweptSites(TestCluster eu, TestCluster us, MockRec
         await CreateNumberedTablesAsync(request);
         using var message = call.Encode(node.Settings.Url, Confine(request, name: "")!.AsObject());
         message.Headers.Authorization = new("Bearer", token ?? Admin);
-        using var patience = new CancellationTokenSource(_patience);
+        using var timeout = new CancellationTokenSource(_timeout);
         try
         {
             using var response = await _http.SendAsync(
                 message,
                 HttpCompletionOption.ResponseHeadersRead,
-                patience.Token
+                timeout.Token
             );
-            patience.CancelAfter(response.Content.Headers.ContentLength is null ? _patienceWithStreams : _patience);
-            var body = response.Content.ReadAsByteArrayAsync(patience.Token);
+            timeout.CancelAfter(response.Content.Headers.ContentLength is null ? _streamTimeout : _timeout);
+            var body = response.Content.ReadAsByteArrayAsync(timeout.Token);
             await ((Task)body).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return (
                 call.Decode(response, body.IsCompletedSuccessfully ? await body : null),
