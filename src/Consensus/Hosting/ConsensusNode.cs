@@ -143,7 +143,10 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
             copy.Manifest.Position,
             [.. copy.Manifest.Files.Select(file => (file.Name, file.Length))],
             () => _parts.Snapshots.Return(copy)
-        ) { Revoked = copy.Revocation.Token };
+        )
+        {
+            Revoked = copy.Revocation.Token,
+        };
     }
 
     public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>

@@ -99,7 +99,8 @@ internal sealed partial class Scrubber(
         var confirmed = core.Raft.Leader?.Link is { } leader
             ? await FollowerReadIndex.GetAsync(leader, token)
             : await core.ReadIndexAsync(token);
-        return confirmed is { VotersCatchingUp: var unfit } && responses.Count(yes => yes) - unfit > core.Peers.VoterNames.Length / 2;
+        return confirmed is { VotersCatchingUp: var unfit }
+            && responses.Count(yes => yes) - unfit > core.Peers.VoterNames.Length / 2;
     }
 
     private async Task<Failure?> CheckRowsAsync(Func<string> folder)

@@ -53,7 +53,11 @@ internal sealed partial class Retention(
                 continue;
             }
 
-            var (votes, match, sent) = (peers.Voters.Contains(peer), peer.MatchIndex(term.Value), sender.IndexIn(term.Value));
+            var (votes, match, sent) = (
+                peers.Voters.Contains(peer),
+                peer.MatchIndex(term.Value),
+                sender.IndexIn(term.Value)
+            );
             sender.Yields = isSendingToVoter && !votes;
             var isTooSlow = options.Measures.TooSlowMembers.Contains(peer.Member.Id) && match + 1 < keptAnyway;
             var needed = Math.Max(match, sent) + 1;
@@ -64,7 +68,9 @@ internal sealed partial class Retention(
                 var trend = trends[peer] = Follow(match < sent ? null : _trends.GetValueOrDefault(peer), lag);
 
                 // A member that falls further behind is better served by a snapshot, once that is the shorter way.
-                if (Fits(held, votes ? VoterShare : LearnerShare, space) && !(trend.IsLosing && lag > copies.RowBytes()))
+                if (
+                    Fits(held, votes ? VoterShare : LearnerShare, space) && !(trend.IsLosing && lag > copies.RowBytes())
+                )
                 {
                     first = Math.Min(first, needed);
                 }

@@ -31,11 +31,14 @@ internal sealed class SnapshotCache(
     private bool _disposed;
 
     /// <summary>The size of a copy that was made now.</summary>
-    public long RowBytes() => new DirectoryInfo(folders.Current).EnumerateFiles().Sum(file => file.Exists ? file.Length : 0);
+    public long RowBytes() =>
+        new DirectoryInfo(folders.Current).EnumerateFiles().Sum(file => file.Exists ? file.Length : 0);
 
     /// <summary>The space that only a copy takes. It consists of hard links, so those are the files that the store has replaced.</summary>
     public long BytesHeldBy(CachedSnapshot? copy) =>
-        copy?.Manifest.Files.Where(file => !File.Exists(Path.Combine(folders.Current, file.Name))).Sum(file => file.Length) ?? 0;
+        copy?.Manifest.Files.Where(file => !File.Exists(Path.Combine(folders.Current, file.Name)))
+            .Sum(file => file.Length)
+        ?? 0;
 
     /// <summary>Ends all uses of the copies that hold too many bytes, and removes them.</summary>
     public void RevokeUnless(Func<long, bool> mayHold)
@@ -46,7 +49,9 @@ internal sealed class SnapshotCache(
             copies = [.. _copies];
         }
 
-        foreach (var copy in copies.Where(copy => copy.Revocation.IsCancellationRequested || !mayHold(BytesHeldBy(copy))))
+        foreach (
+            var copy in copies.Where(copy => copy.Revocation.IsCancellationRequested || !mayHold(BytesHeldBy(copy)))
+        )
         {
             copy.Revocation.Cancel();
             Expire(copy);

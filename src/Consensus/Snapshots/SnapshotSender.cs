@@ -114,7 +114,11 @@ internal sealed partial class SnapshotSender(
         {
             var copy = await cache.AcquireAsync(transfer.Index, Copy, _disposing.Token);
             (Copy, transfer.Index) = (copy, copy.Manifest.Position.Index);
-            using var ending = CancellationTokenSource.CreateLinkedTokenSource(_disposing.Token, transfer.Ending.Token, copy.Revocation.Token);
+            using var ending = CancellationTokenSource.CreateLinkedTokenSource(
+                _disposing.Token,
+                transfer.Ending.Token,
+                copy.Revocation.Token
+            );
             try
             {
                 await SendAsync(copy, term, ending.Token);

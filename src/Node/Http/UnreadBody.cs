@@ -57,7 +57,9 @@ internal static class UnreadBody
             member =>
                 settings.Contains(SettingOf(member.Name))
                 && !inEffect.Contains(MeaningOf((member.Name, member.Text)))
-                && !member.Items.Select(item => (member.Name, item)).All(item => inEffect.Contains(MeaningOf(item)) || AsksForNothing(call, verb, item))
+                && !member
+                    .Items.Select(item => (member.Name, item))
+                    .All(item => inEffect.Contains(MeaningOf(item)) || AsksForNothing(call, verb, item))
         );
         if (ignored.Name is not { } name)
         {
@@ -208,7 +210,12 @@ internal static class UnreadBody
         if (StrictJson.Check(body) is not null)
         {
             _ = QueryParameters.Read(Encoding.UTF8.GetString(body), out var form);
-            return [.. form.Remaining().Where(static pair => pair.Value.Length > 0).Select(static pair => (pair.Name, pair.Value, new[] { pair.Value }))];
+            return
+            [
+                .. form.Remaining()
+                    .Where(static pair => pair.Value.Length > 0)
+                    .Select(static pair => (pair.Name, pair.Value, new[] { pair.Value })),
+            ];
         }
 
         using var json = JsonDocument.Parse(body, StrictJson.Options);

@@ -150,7 +150,12 @@ public sealed class TransactionWork(IRowReader rows)
         ImmutableArray<Operation> otherwise
     )
     {
-        IEnumerable<bool>[] parts = [conditions.SelectMany(CountCondition), then.SelectMany(CountOperation), otherwise.SelectMany(CountOperation)];
+        IEnumerable<bool>[] parts =
+        [
+            conditions.SelectMany(CountCondition),
+            then.SelectMany(CountOperation),
+            otherwise.SelectMany(CountOperation),
+        ];
         _replaced.Clear();
         foreach (var part in parts)
         {

@@ -178,7 +178,12 @@ public sealed class EdgeOfInputTests
             "/v1/txn",
             $$"""{"if":[{"key":"a","exists":true}],"then":[{{IndexedTable.PutOf("r", "{}")}}],"else":[{{patches}}]}"""
         );
-        await node.ExpectAsync(200, "POST", "/v1/txn", $$"""{"then":[{{IndexedTable.PutOf("r", "{}")}},{{patches}}]}""");
+        await node.ExpectAsync(
+            200,
+            "POST",
+            "/v1/txn",
+            $$"""{"then":[{{IndexedTable.PutOf("r", "{}")}},{{patches}}]}"""
+        );
     }
 
     [Fact]

@@ -41,8 +41,7 @@ public sealed partial class LinkTests
     {
         // Runbooks, decisions and formats are listed by their folders.
         var pages = Page
-            .All.Where(page => !page.IsRedirect)
-            .Select(page => page.Path.Split('/'))
+            .All.Select(page => page.Path.Split('/'))
             .Where(path => path is ["docs", not "README.md"] or ["docs", not "runbooks", _])
             .Select(path => string.Join('/', path[1..]));
         var index = Page.Read("docs/README.md").Text;
@@ -60,11 +59,11 @@ public sealed partial class LinkTests
         ).ToList();
 
         Assert.Contains(named, name => name.Path.StartsWith("src/", StringComparison.Ordinal));
-        Assert.All(named, name => Assert.False(Page.Read(name.Page).IsRedirect));
+        Assert.All(named, name => Assert.NotEmpty(Page.Read(name.Page).Text));
     }
 
     [Fact]
-    public void Every_page_of_an_earlier_release_is_still_at_its_path()
+    public void Every_page_of_an_earlier_release_is_at_its_path_or_among_the_old_paths()
     {
         var paths = Directory
             .EnumerateFiles(
@@ -76,7 +75,11 @@ public sealed partial class LinkTests
             .ToList();
 
         Assert.NotEmpty(paths);
-        Assert.All(paths, path => Assert.True(File.Exists(Path.Combine(Repository.Root, path))));
+        var oldPaths = Page.Read("docs/reference/old-paths.md").Text;
+        Assert.All(
+            paths.Where(path => !File.Exists(Path.Combine(Repository.Root, path))),
+            path => Assert.Contains($"[{path["docs/".Length..]}](", oldPaths, StringComparison.Ordinal)
+        );
     }
 
     private static bool IsThere(Page page, string target)

@@ -160,7 +160,10 @@ public sealed class BackupSource(
                 snapshots.CopyRate,
                 new BackupResources(copy, leaderlessRows),
                 (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows)
-            ) { Revoked = copy.Revoked };
+            )
+            {
+                Revoked = copy.Revoked,
+            };
         }
         catch
         {

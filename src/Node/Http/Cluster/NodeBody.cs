@@ -33,7 +33,8 @@ internal sealed record NodeBody(
     [Described("The damage that the last check of its files found; null for none.")]
     [property: JsonIgnore(Condition = Never)]
         string? Damage,
-    [Described("The members for which this leader has stopped holding its log, until they catch up.")] string[] TooSlowMembers,
+    [Described("The members for which this leader has stopped holding its log, until they catch up.")]
+        string[] TooSlowMembers,
     [Described("The routes and background tasks that have most recently met a bug, since its start.")]
         InternalErrorBody[] InternalErrors,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,

@@ -97,7 +97,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             var chosen = Newest!;
             var others = folders.Where(one => one != chosen && one.Identity is not null && !chosen.DivergesFrom(one));
             _trial?.Dispose();
-            _trial = new RecoveryTrial([chosen, .. others], Skips.Where(index => !chosen.HasLeftOut(index)).ToHashSet());
+            _trial = new RecoveryTrial(
+                [chosen, .. others],
+                Skips.Where(index => !chosen.HasLeftOut(index)).ToHashSet()
+            );
             if (_trial.Run() is { } lack)
             {
                 folders = folders.Replace(chosen, chosen.WithProblem(lack));
@@ -156,7 +159,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         folders.Any(other =>
             other.Identity is { } old
             && old.Epoch < folder.Identity?.Epoch
-            && Path.Combine(DataFolder.OriginalsOf(folder.Path, old.Epoch + 1), SurvivingFolder.IdentityName) is var file
+            && Path.Combine(DataFolder.OriginalsOf(folder.Path, old.Epoch + 1), SurvivingFolder.IdentityName)
+                is var file
             && File.Exists(file)
             && NodeIdentity.Read(File.ReadAllBytes(file))?.ClusterId == old.ClusterId
         );

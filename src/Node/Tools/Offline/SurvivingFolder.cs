@@ -205,8 +205,13 @@ internal sealed record SurvivingFolder(string Path)
 
         var lost = index + 1;
         return skips.Contains(lost)
-            ? found.WithDamage($"the end of its log is LEFT OUT, from entry {lost}; it may have been acknowledged") with { AbandonedFrom = lost }
-            : found.WithProblem($"the end of its log is lost. If no other folder has it, give it up with {RecoverCommand.Skip} {lost}");
+            ? found.WithDamage($"the end of its log is LEFT OUT, from entry {lost}; it may have been acknowledged") with
+            {
+                AbandonedFrom = lost,
+            }
+            : found.WithProblem(
+                $"the end of its log is lost. If no other folder has it, give it up with {RecoverCommand.Skip} {lost}"
+            );
     }
 
     private SurvivingFolder ReadRows()

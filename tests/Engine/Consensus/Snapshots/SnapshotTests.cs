@@ -151,7 +151,14 @@ public sealed class SnapshotTests
         var measures = new Dictionary<Member, ConsensusMeasures>();
         await using var cluster = await StartAsync(
             3,
-            options => Often(options) with { SnapshotBytesPerSecond = 16 << 10, SnapshotBurstBytes = 0, DiskSpace = () => space, Measures = measures[options.Self] = new() }
+            options =>
+                Often(options) with
+                {
+                    SnapshotBytesPerSecond = 16 << 10,
+                    SnapshotBurstBytes = 0,
+                    DiskSpace = () => space,
+                    Measures = measures[options.Self] = new(),
+                }
         );
         var leader = await cluster.LeaderAsync(Cancellation);
         var (late, seen) = (Other(cluster, leader), measures[leader.Status.Self]);

@@ -12,9 +12,6 @@ internal sealed partial record Page(string Path, string Text)
     /// <summary>The README, the pages beside it, and everything under <c>docs</c>.</summary>
     public static IReadOnlyList<Page> All { get; } = Of(Repository.Root);
 
-    /// <summary>Whether it only leads from the path that a page had in an earlier release to today's.</summary>
-    public bool IsRedirect => Text.StartsWith("This page has moved", StringComparison.Ordinal);
-
     /// <summary>The pages of a source tree, which may be that of an earlier release.</summary>
     public static List<Page> Of(string root) =>
         [
