@@ -119,8 +119,8 @@ internal static class NodeChecks
                 "lag",
                 member,
                 $"it can't catch up: {node.Name} has stopped holding its log for it",
-                $"Its disk or its link from {node.Name} is too slow for the writes. Speed those up, raise --snapshot-rate, "
-                    + "or give the voters more disk space."
+                $"Its disk or its link from {node.Name} is too slow for the writes. Speed those up, "
+                    + "raise --snapshot-rate, or give the voters more disk space."
             );
         }
 

@@ -29,7 +29,7 @@ internal sealed partial class LogCompactor(
     private long _snapshotIndex = machine.Persisted.Index;
     private long _snapshotAt = time.GetTimestamp();
 
-    // The first entry that the last snapshot has left for this node's own needs, and the one that the log was last cut at.
+    // The first entry that the last snapshot has left for this node's own needs.
     private long _keptAnyway;
     private long _droppedBefore;
 
@@ -102,7 +102,7 @@ internal sealed partial class LogCompactor(
         machine.Flush();
         var persisted = machine.Persisted;
 
-        // Entries that are not in the flushed rows stay. A tail stays for followers that are away, unless the disk is low.
+        // Entries that are not in the flushed rows stay. A tail stays for absent followers, unless the disk is low.
         var firstOfTail = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
         _keptAnyway = Math.Min(persisted.Index + 1, firstOfTail);
         Truncate();

@@ -5,7 +5,7 @@ using RaftCluster.Node.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Decides how much of this node's disk others may hold: the log for members that are behind, and copies of the rows for
+/// Decides how much of this node's disk others may hold: the log for lagging members, and copies of the rows for
 /// snapshots and backups. A holder keeps what it needs while it responds and gains, up to a share of the room, which is
 /// the space that is left until the disk is low. So no holder can stop writes.
 /// </summary>
@@ -118,7 +118,7 @@ internal sealed partial class Retention(
         [LoggerMessage(
             1232,
             LogLevel.Warning,
-            "{Peer} is too slow for the writes, so the {Bytes} bytes that were held for it are freed; it needs a new snapshot"
+            "{Peer} is too slow for the writes, so {Bytes} bytes are no longer held for it; it needs a new snapshot"
         )]
         public static partial void TooSlow(ILogger logger, string peer, long bytes);
     }

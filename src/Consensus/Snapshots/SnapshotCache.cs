@@ -34,7 +34,7 @@ internal sealed class SnapshotCache(
     public long RowBytes() =>
         new DirectoryInfo(folders.Current).EnumerateFiles().Sum(file => file.Exists ? file.Length : 0);
 
-    /// <summary>The space that only a copy takes. It consists of hard links, so those are the files that the store has replaced.</summary>
+    /// <summary>The space that only a copy takes: its hard links to files that the store has replaced.</summary>
     public long BytesHeldBy(CachedSnapshot? copy) =>
         copy?.Manifest.Files.Where(file => !File.Exists(Path.Combine(folders.Current, file.Name)))
             .Sum(file => file.Length)

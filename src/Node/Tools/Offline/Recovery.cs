@@ -154,7 +154,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
-    /// <summary>Whether a folder once belonged to the cluster of another. Each repeated recovery adds an epoch.</summary>
+    /// <summary>Whether a folder once belonged to the cluster of another. Each attempt adds an epoch.</summary>
     private bool WasRecoveredFromOthers(SurvivingFolder folder) =>
         folders.Any(other =>
             other.Identity is { } old
