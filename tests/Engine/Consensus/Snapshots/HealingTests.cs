@@ -44,7 +44,6 @@ public sealed class HealingTests
     {
         await using var cluster = await StartAsync();
         var before = cluster.Rows("n1").Applied;
-        await cluster.StopAsync("n1");
         cluster.Tune = options => options;
         foreach (var id in _all[1..])
         {
@@ -52,6 +51,8 @@ public sealed class HealingTests
             BitRot.Flip(Path.Combine(cluster.FolderOf(id), file), offset);
         }
 
+        // If the leader stopped first, the others could elect one of them, and so get an entry that n1 lacks.
+        await cluster.StopAsync("n1");
         foreach (var id in _all[1..])
         {
             // The second start no longer sees the damaged files.
