@@ -56,6 +56,19 @@ public sealed record ConsensusOptions
     public TimeSpan HandOverAfter { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
+    /// How long a sync may take while a majority's disks work, before this node counts as stalled. By default the
+    /// others have elected a leader by then.
+    /// </summary>
+    internal TimeSpan StallAfter
+    {
+        get => field > TimeSpan.Zero ? field : TimeSpan.FromSeconds(Math.Max(1, ElectionTimeout.TotalSeconds * 1.5));
+        init;
+    }
+
+    /// <summary>Called with true when work begins to wait for the disk, and with false when that ends.</summary>
+    public Action<bool>? OnDiskWait { get; init; }
+
+    /// <summary>
     /// The newest <see cref="EntryCodec.Format"/> that this node can apply, as it reports to the others. A format is
     /// not proposed until all members can apply it.
     /// </summary>

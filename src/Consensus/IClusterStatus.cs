@@ -53,6 +53,12 @@ public interface IClusterStatus
     long LedTerm { get; }
 
     /// <summary>
+    /// Cancelled when this node withdraws, because its disk is stalled while a majority of the voters works. Its
+    /// clients should then go to another node. A node that has recovered returns a new token.
+    /// </summary>
+    CancellationToken Withdrawn => CancellationToken.None;
+
+    /// <summary>
     /// This machine's clock, as far as the other nodes' clocks agree with it. It gives the history its timestamps, and
     /// measures their age.
     /// </summary>

@@ -35,4 +35,10 @@ internal enum PeerChannel : byte
 
     /// <summary>Heartbeats that would otherwise queue behind large entries on <see cref="Entries"/>.</summary>
     Heartbeats = 10,
+
+    /// <summary>Reports on disks, which must not queue behind a request that waits for one.</summary>
+    Disks = 11,
+
+    /// <summary>No requests: the caller only measures how long the handshake takes.</summary>
+    Timing = 12,
 }

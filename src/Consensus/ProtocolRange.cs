@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus;
 internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
 {
     /// <summary>The newest protocol that this code speaks.</summary>
-    public const ushort Newest = 9;
+    public const ushort Newest = 10;
 
     /// <summary>The range that this code supports, which includes the protocols of every release.</summary>
     public static ProtocolRange Local { get; } = new(4, Newest);

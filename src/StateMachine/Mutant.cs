@@ -123,6 +123,7 @@ public static class Mutant
         CountSnapshot,
         .. ReplicationMutants.OfAppends,
         .. ReplicationMutants.OfPriorities,
+        .. ReplicationMutants.OfDisks,
         StaleContext,
         SkipChange,
         ShareRequestId,

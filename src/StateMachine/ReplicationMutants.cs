@@ -35,6 +35,31 @@ public static class ReplicationMutants
     /// <summary>A leader whose disk is low keeps the lead.</summary>
     public const string LeadWithLowDisk = "lead-with-low-disk";
 
+    /// <summary>A node whose disk is stalled keeps its role and its clients.</summary>
+    public const string ServeWhileStalled = "serve-while-stalled";
+
+    /// <summary>A node withdraws although the others' disks are stalled too.</summary>
+    public const string StallUncompared = "stall-uncompared";
+
+    /// <summary>A leader whose disk is slow keeps the lead.</summary>
+    public const string LeadWithSlowDisk = "lead-with-slow-disk";
+
+    /// <summary>A disk counts as slow although the others are as slow.</summary>
+    public const string SlowUncompared = "slow-uncompared";
+
+    /// <summary>A priority brings the leadership back to a slow disk.</summary>
+    public const string SkipProbation = "skip-probation";
+
+    /// <summary>The mutants in a node's judgement of its disk.</summary>
+    public static readonly IReadOnlyList<string> OfDisks =
+    [
+        ServeWhileStalled,
+        StallUncompared,
+        LeadWithSlowDisk,
+        SlowUncompared,
+        SkipProbation,
+    ];
+
     /// <summary>The mutants in the choice of the next leader.</summary>
     public static readonly IReadOnlyList<string> OfPriorities =
     [

@@ -100,6 +100,7 @@ internal sealed partial class Elector(
                 Leads = raft.IsLeading,
                 KnowsLeader = raft.Leader is not null,
                 Disk = disk(),
+                IsWithdrawn = raft.IsWithdrawn,
                 LostLogEnd = LostLogEnd,
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,

@@ -86,6 +86,7 @@ internal sealed class HandOver(
                 .Where(peer => peer.IsRemote)
                 .OrderByDescending(IsReachable)
                 .ThenByDescending(peer => log.LastIndex - peer.MatchIndex(term) <= options.CaughtUpWithin)
+                .ThenBy(peer => peer.DiskHealth)
                 .ThenBy(peer => peer.DiskSpace is { IsLow: true })
                 .ThenByDescending(peer => PriorityOf?.Invoke(peer.Member.Id))
                 .ThenByDescending(peer => peer.MatchIndex(term));
@@ -115,6 +116,11 @@ internal sealed class HandOver(
     {
         var id = successor.Member.Id;
         var term = leaderTerm();
+        if (successor.DiskHealth == DiskHealth.Stalled)
+        {
+            return new LeadershipResult.Rejected($"{id} has a stalled disk");
+        }
+
         if (!IsReachable(successor))
         {
             return new LeadershipResult.Rejected($"{id} can't be reached");
@@ -247,12 +253,13 @@ internal sealed class HandOver(
 
     // The timeout of one step: an election timeout, plus the step's round trips. A round trip counts as at most half an
     // election timeout, because on a saturated link it includes queueing, and writes must not pause for a multiple of
-    // that.
+    // that. The writes under way and those in the queue also need a sync each on this node, whose disk may be slow.
     private TimeSpan StepLimit(PeerMember successor)
     {
         var roundTrip = successor.Link!.RoundTripOf(PeerChannel.Entries).Ticks;
         var timeout = options.ElectionTimeout;
-        return timeout + TimeSpan.FromTicks(Math.Min(roundTrip, timeout.Ticks / 2) * RoundTripsPerStep);
+        var syncs = Math.Min(log.Syncs.Median.Ticks, timeout.Ticks) * 2;
+        return timeout + TimeSpan.FromTicks((Math.Min(roundTrip, timeout.Ticks / 2) * RoundTripsPerStep) + syncs);
     }
 
     private string TooFarBehind(PeerMember successor, long term) =>

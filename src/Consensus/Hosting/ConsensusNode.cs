@@ -88,6 +88,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     public long LedTerm => Core.KnownLeader.LedTerm;
 
+    public CancellationToken Withdrawn => Core.DiskWatch.Withdrawn;
+
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>
     public Task<string> Removed => Core.ConfigurationWatch.Removed;
 
@@ -101,6 +103,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     /// <inheritdoc cref="ConsensusParts.StopAsync"/>
     public Task StopAsync(CancellationToken token = default) => _parts.StopAsync(token);
+
+    /// <summary>Has the disk tested whenever a write outside consensus waits for it.</summary>
+    public void WatchOtherWrites(Func<bool> isPending) => Core.DiskWatch.IsOtherWritePending = isPending;
 
     /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
     public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);

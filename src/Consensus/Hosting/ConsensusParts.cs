@@ -86,6 +86,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
         // A commit wakes the apply loop. A caller that waits for it moves it off its low-priority thread.
         core.Committed = applying.Wake;
+        core.DiskWatch.Applying = () => applying.UrgentEntry;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
         Forwarder = new ProposalForwarder(core.Peers, core.KnownLeader.Watch.Replacement, options, time);
         AdmitByDiskSpace(options, storage, core);
@@ -149,6 +150,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             core.Rebuild,
             core.RollbackDetector,
             core.Reachability,
+            core.DiskWatch,
             storage.FirstWrite,
             time
         );
@@ -193,6 +195,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     {
         await Core.StartAsync(() => Server.Open(_service), token);
         Core.Reachability.Start();
+        Core.DiskWatch.Start();
         _compactor.Start();
         _scrubber.Start();
     }

@@ -378,6 +378,9 @@ internal sealed partial class PeerServer(
                 // The "copies" are the replicas of tables without a leader.
                 return await handler.HandleReplicaRequestAsync(channel, frame.Body, token);
 
+            case (PeerChannel.Disks, FrameKind.CompareDisk):
+                return (await handler.CompareDiskAsync(caller, DiskQuery.Read(frame.Body), token)).ToFrame();
+
             case (PeerChannel.Snapshots, _):
                 return await handler.ReceiveSnapshotAsync(frame.Kind, frame.Body, token);
 

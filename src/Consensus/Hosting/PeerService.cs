@@ -53,6 +53,9 @@ internal sealed class PeerService(
 
     ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(CancellationToken token) => core.ReadIndexAsync(token);
 
+    ValueTask<DiskReply> IPeerHandler.CompareDiskAsync(string member, DiskQuery query, CancellationToken token) =>
+        core.DiskWatch.RespondAsync(member, query, token);
+
     async ValueTask<Proposal[]?[]> IPeerHandler.ProposeAsync(ProposalBatch[] batches, CancellationToken token)
     {
         // A newly elected leader must first commit an entry of its own term.

@@ -97,7 +97,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             (term, ended) =>
                 new Leadership(
                     term,
-                    () => votes.Term,
+                    () => votes.Term != term || raft.HasAbandoned,
                     () => states.Current,
                     log,
                     progress,
@@ -136,6 +136,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Elections.
         Contact = new LeaderContact(time);
+        DiskWatch = new DiskWatch(options, log, progress, raft, peers, knownLeader.Watch, logger);
         var rules = new ElectionRules(self, options.Failover, timeout, random)
         {
             IsDrained = storage.IsDrained,
@@ -179,7 +180,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             logger
         );
         _linkWarmer = new PeerLinkWarmer(peers, options);
-        _reach = new VoterReach(peers, () => Elector.WantsToLead, options);
+        _reach = new VoterReach(peers, () => Elector.WantsToLead && !DiskWatch.IsOnProbation, options);
         Reachability = new LeaderReachability(options, knownLeader, peers, Contact, LeadershipChanges, time, logger);
         RollbackDetector = new RollbackDetector(
             log,
@@ -223,6 +224,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
                 log,
                 peers,
                 LeadershipChanges,
+                DiskWatch,
                 () => Contact.Now,
                 logger
             ),
@@ -296,6 +298,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
     public Elector Elector { get; }
 
     public FailureDetector Detector { get; }
+
+    /// <summary>Judges this node's disk. The host starts it, once it has said what else uses the disk.</summary>
+    public DiskWatch DiskWatch { get; }
 
     public HandOver HandOver { get; }
 
@@ -395,6 +400,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private async Task StopElectionsAsync()
     {
         Detector.Dispose();
+        await DiskWatch.DisposeAsync();
         await Reachability.DisposeAsync();
         await Elector.DisposeAsync();
         await _linkWarmer.DisposeAsync();

@@ -28,6 +28,7 @@ internal sealed class StatusReport(
     Rebuild rebuild,
     RollbackDetector rollback,
     LeaderReachability reachability,
+    DiskWatch disk,
     FirstWrite firstWrite,
     TimeProvider time
 )
@@ -44,6 +45,7 @@ internal sealed class StatusReport(
             var leader = knownLeader.LeaderIn(term);
             var leads = leader?.Id == options.Self.Id;
             var configuration = configurations.Newest(log);
+            var verdict = disk.Verdict;
             return new ConsensusStatus(
                 knownLeader.Self,
                 knownLeader.RoleUnder(leader),
@@ -63,6 +65,8 @@ internal sealed class StatusReport(
                 FirstWriteTime = firstWrite.Time,
                 RebuildReason = rebuild.Reason ?? rollback.Reason,
                 LeaderUnreachable = reachability.UnreachableReason(leader?.Id),
+                DiskHealth = verdict.Health,
+                DiskProblem = verdict.Problem,
                 IsNew = rebuild.IsNew,
                 StateVersion = options.StateVersionOf(configuration.Configuration),
                 LocalStateVersion = options.StateVersion,
@@ -132,7 +136,8 @@ internal sealed class StatusReport(
                 {
                     Lags = [.. LagsOf(status)],
                     VotersInContact = status.Members.Count(member =>
-                        member.Configured.IsVoter && member.LastContact <= options.ElectionTimeout
+                        member is { Configured.IsVoter: true, DiskHealth: not DiskHealth.Stalled }
+                        && member.LastContact <= options.ElectionTimeout
                     ),
                 };
         }
@@ -169,6 +174,7 @@ internal sealed class StatusReport(
             return new MemberStatus(configured, log.SyncedIndex, LastContact: TimeSpan.Zero, receiver.Progress)
             {
                 StateVersion = options.StateVersion,
+                DiskHealth = disk.Verdict.Health,
             };
         }
 
@@ -201,6 +207,7 @@ internal sealed class StatusReport(
             // A link has the version 0 before its first handshake.
             StateVersion = peer?.Link is { StateVersion: > 0 and var reported } ? reported : null,
             RoundTrips = peer?.RoundTrips?.Recent,
+            DiskHealth = peer?.DiskHealth ?? DiskHealth.Ok,
         };
     }
 }

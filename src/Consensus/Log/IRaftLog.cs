@@ -36,6 +36,15 @@ public interface IRaftLog : IAsyncDisposable
     /// <summary>The last index that is on the disk: everything up to it survives a power loss.</summary>
     long SyncedIndex { get; }
 
+    /// <summary>The syncs of entries and of probes.</summary>
+    SyncTimes Syncs { get; }
+
+    /// <summary>
+    /// Tests the disk without changing the log. It completes when a write that began after this call is synced, or the
+    /// log is closed.
+    /// </summary>
+    Task ProbeAsync();
+
     /// <summary>
     /// The term of the entry at <paramref name="index"/>: 0 for index 0, null when the log does not hold it.
     /// </summary>

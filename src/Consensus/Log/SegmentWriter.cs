@@ -67,6 +67,8 @@ internal sealed class SegmentWriter
         _syncMarker = options.SyncMarker;
     }
 
+    public SyncTimes Times { get; } = new();
+
     /// <summary>Buffers a record. It is on disk after the next <see cref="Sync"/>.</summary>
     public Location Add(in LogEntry entry, long previousTerm)
     {
@@ -108,19 +110,8 @@ internal sealed class SegmentWriter
     {
         var started = Stopwatch.GetTimestamp();
         Flush();
-#if CHAOS
-        try
-        {
-            _active.File.Sync();
-        }
-        catch (Disk.DiskException) when (StateMachine.Mutant.Is(StateMachine.Mutant.ServeAfterDiskError))
-        {
-            // The mutant ignores the error.
-        }
-#else
-        _active.File.Sync();
-#endif
-        _onSynced?.Invoke(Stopwatch.GetElapsedTime(started), _unreportedBytes);
+        var took = SyncFile(started);
+        _onSynced?.Invoke(took, _unreportedBytes);
         if (_unreportedBytes > 0)
         {
             _syncMarker?.Write(_active, _end);
@@ -171,6 +162,33 @@ internal sealed class SegmentWriter
         _lastIndex = index;
         _lastTerm = term;
         return _active;
+    }
+
+    /// <summary>Writes the mark and syncs it. The metrics leave that out, because no write waits for it.</summary>
+    public void Probe()
+    {
+        var started = Stopwatch.GetTimestamp();
+        Mark();
+        _ = SyncFile(started);
+    }
+
+    private TimeSpan SyncFile(long writeStartedAt)
+    {
+#if CHAOS
+        try
+        {
+            _active.File.Sync();
+        }
+        catch (Disk.DiskException) when (StateMachine.Mutant.Is(StateMachine.Mutant.ServeAfterDiskError))
+        {
+            // The mutant ignores the error.
+        }
+#else
+        _active.File.Sync();
+#endif
+        var took = Stopwatch.GetElapsedTime(writeStartedAt);
+        Times.Add(took);
+        return took;
     }
 
     /// <summary>Syncs the full segment, and continues in a new one with space for at least so many bytes.</summary>

@@ -41,9 +41,35 @@ public sealed partial class SegmentedLog
     // long.MaxValue if it was not.
     private long _truncatedDuringBatch = long.MaxValue;
 
+    // The probe that the next batch completes, and the one that the writer thread has taken; null for none.
+    private TaskCompletionSource? _nextProbe;
+    private TaskCompletionSource? _takenProbe;
+
+    public SyncTimes Syncs => _writer.Times;
+
+    public Task ProbeAsync()
+    {
+        lock (_gate)
+        {
+            if (_stopping)
+            {
+                return Task.CompletedTask;
+            }
+
+            _nextProbe ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            WakeWriter();
+            return _nextProbe.Task;
+        }
+    }
+
     /// <summary>Whether the writer thread must act. <c>_failure</c> is the error that has ended the log.</summary>
     private bool HasWork =>
-        _pending.Count > 0 || _stopping || _dropRequested || _pendingReset is not null || _failure is not null;
+        _pending.Count > 0
+        || _stopping
+        || _dropRequested
+        || _pendingReset is not null
+        || _nextProbe is not null
+        || _failure is not null;
 
     /// <summary>
     /// Wakes the writer thread if it has work. While a caller writes, <see cref="WriteOnCallerThread"/> does that
@@ -77,7 +103,13 @@ public sealed partial class SegmentedLog
                     ResetOnDisk(reset);
                 }
 
+                if (_takenProbe is not null && _batch.Count == 0)
+                {
+                    _writer.Probe();
+                }
+
                 WriteBatch();
+                _takenProbe?.SetResult();
                 RemoveDropped();
             }
 
@@ -198,6 +230,7 @@ public sealed partial class SegmentedLog
                 return false;
             }
 
+            (_takenProbe, _nextProbe) = (_nextProbe, null);
             TakePending();
             return true;
         }
@@ -309,6 +342,8 @@ public sealed partial class SegmentedLog
         }
 
         _pendingReset?.Done.SetException(Closed());
+        _takenProbe?.TrySetResult();
+        _nextProbe?.SetResult();
 
         _factory.Dispose();
         _options.SyncMarker?.Dispose();

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
 /// Passes the leadership to another voter without an operator's request: to one of a higher priority, or because this
-/// node's disk is low. It collects what the leader knows of the voters, <see cref="HandOverRules"/> choose the
+/// node's disk is low or slow. It collects what the leader knows of the voters, <see cref="HandOverRules"/> choose the
 /// successor, and this class starts the transfer.
 /// </summary>
 /// <param name="health">Tells which members respond, and which are caught up.</param>
@@ -20,6 +20,7 @@ internal sealed partial class AutomaticHandOver(
     IRaftLog log,
     PeerTable peers,
     LeadershipChanges leadership,
+    DiskWatch disk,
     Func<TimeSpan> now,
     ILogger logger
 )
@@ -39,6 +40,10 @@ internal sealed partial class AutomaticHandOver(
             return;
         }
 
+        var isSlow = disk.Verdict.Health == DiskHealth.Slow;
+#if CHAOS
+        isSlow &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithSlowDisk);
+#endif
         VoterView[] others = [.. view.Current.Voters.Where(voter => voter.Id != self.Id).Select(ViewOf)];
 
         // A voter's reach is how many of the other voters respond to it. The followers report theirs to the leader.
@@ -53,7 +58,8 @@ internal sealed partial class AutomaticHandOver(
         );
         if (_rules.ChooseSuccessor(persistent.LeaderTerm, leader, others, now()) is { } successor)
         {
-            Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node's disk is low" : "it has a higher priority");
+            var otherReason = isSlow ? "this node's disk is slow" : "it has a higher priority";
+            Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node's disk is low" : otherReason);
             await leadership.HandOverAsync(successor, cancellation);
         }
 
@@ -65,7 +71,10 @@ internal sealed partial class AutomaticHandOver(
                 view.HealthOf(voter.Id).Match,
                 IsDiskLow: peers.Find(voter.Id)?.DiskSpace?.IsLow == true,
                 Reach: peers.Find(voter.Id)?.VotersReached ?? 0
-            );
+            )
+            {
+                HasBetterDisk = isSlow && disk.IsBetter(voter.Id),
+            };
     }
 
     private static partial class Log

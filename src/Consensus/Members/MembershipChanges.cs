@@ -157,6 +157,7 @@ internal sealed partial class MembershipChanges(
         {
             IsRecovering = peer.Recovery != RecoveryStage.Done,
             HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
+            IsStalled = peer.DiskHealth == DiskHealth.Stalled,
         };
     }
 

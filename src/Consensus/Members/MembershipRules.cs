@@ -13,6 +13,9 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
 
     /// <summary>Whether the last request to it failed, as it does at once when its process has ended.</summary>
     public bool HasFailed { get; init; }
+
+    /// <summary>Whether it reports a stalled disk. It still responds to heartbeats until the next write.</summary>
+    public bool IsStalled { get; init; }
 }
 
 /// <summary>What a leader knows when it decides on a membership change.</summary>
@@ -152,7 +155,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         id == view.Leader
         || (
             Responds(view, id)
-            && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health
+            && view.HealthOf(id) is { IsRecovering: false, IsStalled: false, Match: > 0 } health
             && health.Lag <= maxLag
         );
 
@@ -421,6 +424,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     private static string Describe(MembershipView view, string id) =>
         view.HealthOf(id) switch
         {
+            { IsStalled: true } => "its disk is stalled",
             { LastContact: null } => "no contact yet",
             { Match: 0 } => "it has nothing of the log yet",
             { IsRecovering: true, Lag: var lag } => $"it is still catching up and gives no vote, {lag} entries behind",

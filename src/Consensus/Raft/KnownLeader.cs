@@ -32,6 +32,8 @@ internal sealed class KnownLeader
     public Member? Leader =>
         _raft.Leader switch
         {
+            // A stalled node may be unable to process the messages that would tell it of a new leader.
+            _ when _raft.IsWithdrawn => null,
             { IsRemote: false } => _raft.LeadsWithCommit ? Self : null,
             { } other => other.Member,
             null => null,
@@ -60,7 +62,7 @@ internal sealed class KnownLeader
             return Role.Learner;
         }
 
-        if (leader is null && _persistent.VotedForSelf)
+        if (leader is null && _persistent.VotedForSelf && !_raft.IsWithdrawn)
         {
             return Role.Candidate;
         }

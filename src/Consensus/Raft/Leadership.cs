@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// read is confirmed when a majority has replied to requests that were sent after the read began. "The library" is
 /// DotNext's Raft, which elects this node and makes it step down.
 /// </summary>
-/// <param name="currentTerm">Returns this node's term, which may rise before the library steps down.</param>
+/// <param name="isOver">Whether the term has risen or the node has withdrawn, before the library steps down.</param>
 /// <param name="state">Returns this node's state hash, which the members compare with their own.</param>
 /// <param name="progress">How far it is committed.</param>
 /// <param name="quorum">Decides what a majority is.</param>
@@ -19,7 +19,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <param name="ended">Cancelled when this node steps down.</param>
 internal sealed class Leadership(
     long term,
-    Func<long> currentTerm,
+    Func<bool> isOver,
     Func<StateAt> state,
     IRaftLog log,
     CommitProgress progress,
@@ -58,7 +58,7 @@ internal sealed class Leadership(
 
     public CancellationToken Ended => ended;
 
-    public bool HasEnded => ended.IsCancellationRequested || currentTerm() != term;
+    public bool HasEnded => ended.IsCancellationRequested || isOver();
 
     /// <summary>
     /// Whether a commit has waited for this node's own disk for longer than a heartbeat interval. The streams then send

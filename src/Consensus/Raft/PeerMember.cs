@@ -21,6 +21,9 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </remarks>
 internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider time) : IRaftClusterMember, IDisposable
 {
+    /// <summary>A member with a troubled disk repeats its report several times within this time.</summary>
+    private static readonly TimeSpan _diskReportLife = TimeSpan.FromSeconds(3);
+
     private readonly bool _remote = link is not null;
 
     // Vote requests wait for each other, so that one which is no longer needed by then is not sent.
@@ -34,6 +37,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
 
     // The timestamp of the last contact; 0 for never.
     private long _contactAt;
+    private long _diskReportedAt;
     private PeerDiskSpace? _diskSpace;
     private ClusterMemberStatus _status = link is not null
         ? ClusterMemberStatus.Unknown
@@ -113,6 +117,20 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
     public PeerDiskSpace? DiskSpace => Volatile.Read(ref _diskSpace);
+
+    /// <inheritdoc cref="MemberStatus.DiskHealth"/>
+    public DiskHealth DiskHealth
+    {
+        get =>
+            field != DiskHealth.Ok && time.GetElapsedTime(Volatile.Read(ref _diskReportedAt)) < _diskReportLife
+                ? field
+                : DiskHealth.Ok;
+        set
+        {
+            Volatile.Write(ref _diskReportedAt, time.GetTimestamp());
+            field = value;
+        }
+    }
 
     /// <summary>Its round-trip times; null for this node itself.</summary>
     public RoundTripWatch? RoundTrips { get; init; }
@@ -282,7 +300,8 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         CancellationToken token
     )
     {
-        var trips = isTimed ? RoundTrips : null;
+        // A troubled disk delays the replies too, and says nothing about the network.
+        var trips = isTimed && DiskHealth == DiskHealth.Ok ? RoundTrips : null;
         var started = isTimed ? time.GetTimestamp() : 0;
         try
         {

@@ -42,6 +42,10 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     // Held while the library's list of members is replaced.
     private readonly AsyncLock _adopting = new();
 
+    // The last term whose leadership this node has given up by withdrawing; -1 for none.
+    private long _abandonedTerm = -1;
+    private volatile bool _isWithdrawn;
+
     public RaftNode(
         ConsensusOptions options,
         PeerTable peers,
@@ -69,7 +73,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         {
             try
             {
-                return !LeadershipToken.IsCancellationRequested;
+                return !LeadershipToken.IsCancellationRequested && !HasAbandoned;
             }
             catch (UnreachableException gaveUp)
             {
@@ -90,7 +94,14 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     public bool IsLeading =>
         Leader is { IsRemote: false }
         && !ConsensusToken.IsCancellationRequested
+        && !HasAbandoned
         && (AuditTrail is not PersistentLog log || log.LeaderTerm == Term);
+
+    /// <summary>Whether this node keeps out of the way, because its disk is stalled.</summary>
+    public bool IsWithdrawn => _isWithdrawn;
+
+    /// <summary>Whether this node has withdrawn since it was last elected.</summary>
+    public bool HasAbandoned => AuditTrail is PersistentLog log && log.LeaderTerm == Volatile.Read(ref _abandonedTerm);
 
     /// <summary>This node's current term.</summary>
     public long Term => AuditTrail.Term;
@@ -310,6 +321,19 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         if (log.LeaderTerm < term)
         {
             await ResignAsync(CancellationToken.None);
+        }
+    }
+
+    /// <summary>
+    /// Withdrawing ends a leadership for good, and in memory only: the library's lock may be held by a call that waits
+    /// for the disk. The library steps down when it can, because its rounds find no majority from now on.
+    /// </summary>
+    public void SetWithdrawn(bool isWithdrawn)
+    {
+        _isWithdrawn = isWithdrawn;
+        if (isWithdrawn)
+        {
+            Volatile.Write(ref _abandonedTerm, ((PersistentLog)AuditTrail).LeaderTerm);
         }
     }
 

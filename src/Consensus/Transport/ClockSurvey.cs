@@ -62,7 +62,7 @@ internal static class ClockSurvey
                 onWelcome: static _ => { },
                 options.Protection,
                 reconnectDelay: TimeSpan.Zero,
-                stepLimit: _timeLimit,
+                new ConnectLimit(_timeLimit),
                 NullLogger.Instance
             );
             await connection.PrepareAsync(token);

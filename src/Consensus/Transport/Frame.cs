@@ -40,6 +40,10 @@ internal enum FrameKind : byte
     // The caller is no longer a member.
     Removed = 20,
 
+    // A node compares its disk with another's.
+    CompareDisk = 21,
+    CompareDiskReply = 22,
+
     // Requests between the replicas of tables without a leader.
     Copies = 30,
     CopiesReply = 31,
@@ -73,6 +77,9 @@ internal static partial class Frame
     /// one connection together.
     /// </summary>
     public const ushort FirstWithStreaming = 9;
+
+    /// <summary>The first protocol whose nodes compare their disks.</summary>
+    public const ushort FirstWithDisks = 10;
 
     /// <summary>The maximum length of a frame. A longer one is rejected before any memory is allocated.</summary>
     public const int MaximumLength = 32 << 20;

@@ -38,6 +38,9 @@ internal interface IPeerHandler
     /// <summary>Confirms this node's leadership with a round to the majority; null when it can't.</summary>
     ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token);
 
+    /// <summary>Records a member's report on its disk, and tells how this node's disk does.</summary>
+    ValueTask<DiskReply> CompareDiskAsync(string member, DiskQuery query, CancellationToken token);
+
     /// <summary>Proposes the transactions that a follower has forwarded, if this node leads.</summary>
     /// <returns>
     /// For each batch, the outcomes of its transactions; null when it was not accepted, and the follower should forward

@@ -30,7 +30,7 @@ internal interface IPeerLink : IReplicaLink, IDisposable
 
     /// <summary>
     /// The duration of the quickest recent call on a channel; zero before the first. It is available for the channels
-    /// of entries, read index queries, proposals and replicas.
+    /// of entries, read index queries, proposals, disks and replicas.
     /// </summary>
     TimeSpan RoundTripOf(PeerChannel channel) => TimeSpan.Zero;
 
@@ -59,6 +59,11 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <returns>The read index; null when the other node does not lead or can't confirm it now.</returns>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token);
+
+    /// <summary>Reports on this node's disk, and asks about the other's.</summary>
+    /// <exception cref="PeerUnavailableException">There was no response, or the node is too old for one.</exception>
+    ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
+        throw new PeerUnavailableException("it does not compare disks");
 
     /// <summary>Sends a frame of a snapshot: its beginning, a chunk, or the request to install it.</summary>
     /// <param name="frame">The whole frame.</param>

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="onWelcome">Called with the other node's welcome, for each new connection.</param>
 /// <param name="protection">What protects the connection; null for clear text.</param>
 /// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
-/// <param name="stepLimit">How long each round trip of an attempt to connect may take.</param>
+/// <param name="connectLimit">Limits the attempts to connect. All channels to a node share it.</param>
 /// <remarks>
 /// A node's lineage is the times of its history's first and last write. It tells apart two histories with the same
 /// cluster id, as after a majority has restarted with empty folders.
@@ -30,7 +30,7 @@ internal sealed partial class PeerConnection(
     Action<Frame.WelcomeBody> onWelcome,
     IPeerProtection? protection,
     TimeSpan reconnectDelay,
-    TimeSpan stepLimit,
+    ConnectLimit connectLimit,
     ILogger logger
 ) : IDisposable
 {
@@ -185,12 +185,17 @@ internal sealed partial class PeerConnection(
 
         try
         {
-            Interlocked.Exchange(ref _pipeline, await ConnectAsync());
+            Interlocked.Exchange(ref _pipeline, await ConnectAsync(channel, connectLimit.Value));
             _failedAt = 0;
         }
-        catch
+        catch (Exception failure)
         {
             _failedAt = Stopwatch.GetTimestamp();
+            if (failure is OperationCanceledException)
+            {
+                BackgroundTasks.Forget("peer links", OnFailure.Log, connectLimit.MeasureAsync(TimeHandshakeAsync));
+            }
+
             throw;
         }
 
@@ -201,11 +206,38 @@ internal sealed partial class PeerConnection(
         }
     }
 
+    /// <summary>Connects patiently, on a channel of its own so that it supersedes no connection in use.</summary>
+    private async Task TimeHandshakeAsync()
+    {
+        var (startedAt, allowed) = (Stopwatch.GetTimestamp(), connectLimit.Value);
+        try
+        {
+            using var pipeline = await ConnectAsync(PeerChannel.Timing, ConnectLimit.Longest);
+            if (Stopwatch.GetElapsedTime(startedAt) is var took && took > allowed)
+            {
+                Log.SlowHandshake(logger, to.Id, to.Peer.ToString(), (long)took.TotalMilliseconds);
+            }
+        }
+        catch (Exception lost) when (IsTimeoutOrBrokenConnection(lost))
+        {
+            if (lost is OperationCanceledException && !_closing.IsCancellationRequested && _failedAt != 0)
+            {
+                Log.NoHandshake(
+                    logger,
+                    to.Id,
+                    to.Peer.ToString(),
+                    (long)Stopwatch.GetElapsedTime(startedAt).TotalSeconds
+                );
+            }
+        }
+    }
+
     // Opens the socket, secures it, and performs the handshake: this node sends a hello, and gets a welcome or a
     // rejection.
-    private async ValueTask<CallPipeline> ConnectAsync()
+    private async ValueTask<CallPipeline> ConnectAsync(PeerChannel purpose, TimeSpan stepLimit)
     {
         ObjectDisposedException.ThrowIf(_closing.IsCancellationRequested, this);
+        var startedAt = Stopwatch.GetTimestamp();
 
         // Use a short timeout, because the system retransmits a lost first packet only after growing pauses.
         using var expiry = new TimeLimit(stepLimit, clocks.Local, _closing.Token);
@@ -225,13 +257,14 @@ internal sealed partial class PeerConnection(
             var pipeline = new CallPipeline(connecting, clocks.Local);
             var sentAt = clocks.Timestamp;
             pipeline.Welcome = await pipeline.CallAsync(
-                Frame.Hello(CreateHello()),
+                Frame.Hello(CreateHello(purpose)),
                 FrameKind.Welcome,
                 static body => Frame.ReadWelcome(body.Span),
                 Timeout.InfiniteTimeSpan,
                 token
             );
             AcceptWelcome(connecting, pipeline.Welcome, sentAt);
+            connectLimit.RecordHandshake(Stopwatch.GetElapsedTime(startedAt));
             return pipeline;
         }
         catch (Exception failure)
@@ -247,11 +280,11 @@ internal sealed partial class PeerConnection(
         }
     }
 
-    private Frame.HelloBody CreateHello() =>
+    private Frame.HelloBody CreateHello(PeerChannel purpose) =>
         new(
             identity.Protocols,
             identity.ClusterId,
-            channel,
+            purpose,
             clocks.WallClockMs,
             identity.NodeId,
             to.Id,
@@ -347,5 +380,15 @@ internal sealed partial class PeerConnection(
     {
         [LoggerMessage(1101, LogLevel.Warning, "{Peer} at {Address} {Refusal}: {Reason}")]
         public static partial void Refused(ILogger logger, string peer, string address, string refusal, string reason);
+
+        [LoggerMessage(
+            1107,
+            LogLevel.Warning,
+            "a new connection to {Peer} at {Address} took {Time} ms: that node, or a proxy on the way, is slow"
+        )]
+        public static partial void SlowHandshake(ILogger logger, string peer, string address, long time);
+
+        [LoggerMessage(1108, LogLevel.Warning, "a new connection to {Peer} at {Address} got no response in {Time} s")]
+        public static partial void NoHandshake(ILogger logger, string peer, string address, long time);
     }
 }

@@ -28,8 +28,10 @@ internal sealed class PeerLink : IPeerLink
     private readonly PeerConnection _snapshots;
     private readonly PeerConnection _orders;
     private readonly PeerConnection _proposals;
+    private readonly PeerConnection _disks;
     private readonly PeerConnection[] _replicaConnections;
     private readonly TimeSpan _callTimeout;
+    private readonly ConnectLimit _connectLimit;
 
     // Compares the clock readings in replies with this machine's clock, to detect skew.
     private readonly PeerClocks _clocks;
@@ -57,7 +59,9 @@ internal sealed class PeerLink : IPeerLink
         };
 
         _callTimeout = options.ElectionTimeout * 2;
-        var connectLimit = _callTimeout > _minConnectTimeout ? _callTimeout : _minConnectTimeout;
+        var connectLimit = _connectLimit = new ConnectLimit(
+            _callTimeout > _minConnectTimeout ? _callTimeout : _minConnectTimeout
+        );
         // Only the appends, which a leader sends continually, wait before they reconnect after a failure.
         _entries = CreateConnection(PeerChannel.Entries, options.HeartbeatInterval);
         _heartbeats = CreateConnection(PeerChannel.Heartbeats, options.HeartbeatInterval);
@@ -66,6 +70,7 @@ internal sealed class PeerLink : IPeerLink
         _snapshots = CreateConnection(PeerChannel.Snapshots, TimeSpan.Zero);
         _orders = CreateConnection(PeerChannel.Orders, TimeSpan.Zero);
         _proposals = CreateConnection(PeerChannel.Proposals, TimeSpan.Zero);
+        _disks = CreateConnection(PeerChannel.Disks, TimeSpan.Zero);
         _replicaConnections = [.. _replicaChannels.Select(channel => CreateConnection(channel, TimeSpan.Zero))];
 
         PeerConnection CreateConnection(PeerChannel channel, TimeSpan reconnectDelay) =>
@@ -97,6 +102,7 @@ internal sealed class PeerLink : IPeerLink
             PeerChannel.Entries => _entries.RoundTrip,
             PeerChannel.Questions => _queries.RoundTrip,
             PeerChannel.Proposals => _proposals.RoundTrip,
+            PeerChannel.Disks => _disks.RoundTrip,
             _ => ReplicaConnection(channel).RoundTrip,
         };
 
@@ -138,11 +144,17 @@ internal sealed class PeerLink : IPeerLink
     public async ValueTask PrepareAsync(CancellationToken token)
     {
         // Connect one after the other, the most urgent first, because many handshakes at once would all be slow.
-        PeerConnection[] connections = [_votes, _entries, _queries, _orders, _proposals];
+        PeerConnection[] connections = [_votes, _entries, _queries, _orders, _proposals, _disks];
+        if (_connectLimit.IsRaised)
+        {
+            // Each handshake takes seconds anyway, and a leader without the second connection would soon be deposed.
+            await Task.WhenAll(connections.Where(IsServed).Select(each => each.PrepareAsync(token).AsTask()));
+        }
+
         foreach (var connection in connections)
         {
-            // Skip the proposals if the node does not accept them, and stop as soon as it is unreachable.
-            if ((connection != _proposals || AcceptsProposals) && !await connection.PrepareAsync(token))
+            // Stop as soon as the node is unreachable.
+            if (IsServed(connection) && !await connection.PrepareAsync(token))
             {
                 return;
             }
@@ -175,6 +187,11 @@ internal sealed class PeerLink : IPeerLink
         _clocks.Observe(_to, clock, requestedAt, time);
         return readIndex;
     }
+
+    public ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
+        IsServed(_disks)
+            ? _disks.CallAsync(query.ToFrame(), FrameKind.CompareDiskReply, DiskReply.Read, _callTimeout, token)
+            : throw new PeerUnavailableException($"{_to} does not compare disks");
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(
         ReadOnlyMemory<byte> frame,
@@ -240,7 +257,12 @@ internal sealed class PeerLink : IPeerLink
         _snapshots.Dispose();
         _orders.Dispose();
         _proposals.Dispose();
+        _disks.Dispose();
     }
+
+    /// <summary>Whether the other node's protocol has the connection's channel.</summary>
+    private bool IsServed(PeerConnection connection) =>
+        (connection != _proposals || AcceptsProposals) && (connection != _disks || _protocol >= Frame.FirstWithDisks);
 
     private PeerConnection ReplicaConnection(PeerChannel channel) =>
         _replicaConnections[Array.IndexOf(_replicaChannels, channel)];

@@ -14,11 +14,15 @@ internal readonly record struct VoterView(
     long Match,
     bool IsDiskLow,
     int Reach
-);
+)
+{
+    /// <summary>Whether the leader's disk is slow, and this voter's has long been much quicker.</summary>
+    public bool HasBetterDisk { get; init; }
+}
 
 /// <summary>
 /// Decides when a leader passes the leadership to another voter without an operator's request. There are two reasons:
-/// a voter has a higher priority and reaches as many voters as the leader does, or the leader's disk is low.
+/// a voter has a higher priority and reaches as many voters as the leader does, or the leader's disk is low or slow.
 /// </summary>
 /// <param name="firstWait">How long a voter without strikes must have been fit.</param>
 /// <remarks>
@@ -34,7 +38,7 @@ internal sealed class HandOverRules(TimeSpan firstWait)
     /// <summary>A voter's strikes are forgotten after this many times the first wait without a new one.</summary>
     private const int WaitsUntilForgotten = 120;
 
-    /// <summary>A leader with a low disk or with priority 0 waits only this fraction of the time.</summary>
+    /// <summary>A leader with a low or slow disk, or with priority 0, waits only this fraction of the time.</summary>
     private const double UrgentShare = 0.2;
 
     // For each fit voter: since when it is, and the leader's last index at that moment.
@@ -60,17 +64,19 @@ internal sealed class HandOverRules(TimeSpan firstWait)
 
         // A leader whose disk is low rejects writes. Handing over helps only if a majority of the voters has space.
         var voterCount = others.Count + 1;
-        var mustLeave = leader.IsDiskLow && others.Count(IsFit) > voterCount / 2;
+        var isMajorityFit = others.Count(IsFit) > voterCount / 2;
+        var mustLeave = leader.IsDiskLow && isMajorityFit;
 #if CHAOS
         mustLeave &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithLowDisk);
 #endif
-        var wait = mustLeave || leader.Priority == 0 ? firstWait * UrgentShare : firstWait;
         VoterView? best = null;
         foreach (var voter in others)
         {
-            var isWanted = mustLeave || voter.Priority > leader.Priority;
+            var isNeeded = mustLeave || (voter.HasBetterDisk && isMajorityFit);
+            var wait = isNeeded || leader.Priority == 0 ? firstWait * UrgentShare : firstWait;
+            var isWanted = isNeeded || voter.Priority > leader.Priority;
             var isFit = IsFit(voter);
-            var reachesEnough = mustLeave || voter.Reach >= Math.Max(leader.Reach, 1);
+            var reachesEnough = isNeeded || voter.Reach >= Math.Max(leader.Reach, 1);
 #if CHAOS
             reachesEnough |= StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToCutOff);
             isWanted |=

@@ -58,6 +58,9 @@ internal readonly record struct NodeView
     /// <summary>Whether it has all that it ever acknowledged.</summary>
     public DiskState Disk { get; init; }
 
+    /// <summary>Whether its disk is stalled while a majority of the voters works.</summary>
+    public bool IsWithdrawn { get; init; }
+
     /// <summary>For a node that is being rebuilt: the last entry of its old log; null if that is unknown.</summary>
     public LogMark? LostLogEnd { get; init; }
 

@@ -55,6 +55,7 @@ internal sealed class ApplyLoop(
     private LowPriorityThread? _lowPriorityThread;
 
     private volatile bool _closed;
+    private long _urgentEntry;
 
     private enum Runner
     {
@@ -81,6 +82,12 @@ internal sealed class ApplyLoop(
 
     /// <summary>Called with the term of each applied entry, so that proposals of earlier terms stop waiting.</summary>
     public Action<long>? TermApplied { private get; init; }
+
+    /// <summary>
+    /// The index of the entry that is being applied at normal priority; 0 for none. The low-priority thread does not
+    /// count, because a busy machine may keep it waiting for any time.
+    /// </summary>
+    public long UrgentEntry => Volatile.Read(ref _urgentEntry);
 
     // Whether to apply at normal priority: a caller waits, or the backlog is too large.
     private bool IsUrgent =>
@@ -242,6 +249,7 @@ internal sealed class ApplyLoop(
         // The applied time is that of the last write, so it is 0 before the first.
         var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
         FailStop.ApplyingEntry = entry.Kind == LogEntryKind.Command ? entry.Index : 0;
+        Volatile.Write(ref _urgentEntry, runner == Runner.Pool ? entry.Index : 0);
         // Other entries (a leader's empty one, a configuration) change no rows, and only move the position.
         var outcomes = machine.Apply(
             entry.Index,
@@ -249,6 +257,7 @@ internal sealed class ApplyLoop(
             entry.Kind == LogEntryKind.Command ? entry.Payload : default
         );
         FailStop.ApplyingEntry = 0;
+        Volatile.Write(ref _urgentEntry, 0);
         measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
         if (isFirstWrite)
         {

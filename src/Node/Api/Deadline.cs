@@ -16,22 +16,35 @@ internal readonly struct Deadline : IDisposable
     private readonly TimeProvider _time;
     private readonly long _startedAt;
     private readonly TimeSpan _wait;
+    private readonly CancellationTokenRegistration _onWithdrawal;
 
-    private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait)
+    private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait, CancellationToken withdrawn)
     {
         _source = source;
         _time = time;
         _startedAt = time.GetTimestamp();
         _wait = wait;
+
+        // Each request continues on a thread of its own, because one may block on the stalled disk.
+        _onWithdrawal = withdrawn.UnsafeRegister(
+            static source =>
+                BackgroundTasks.Forget("deadline", OnFailure.Log, ((CancellationTokenSource)source!).CancelAsync()),
+            source
+        );
     }
 
     /// <summary>Starts a deadline that expires after <paramref name="wait"/>.</summary>
-    public static Deadline Start(TimeSpan wait, TimeProvider time)
+    public static Deadline Start(TimeSpan wait, TimeProvider time) => Start(wait, time, CancellationToken.None);
+
+    /// <summary>Starts a deadline that also expires when the node withdraws, so that its client moves on.</summary>
+    public static Deadline Start(TimeSpan wait, NodeServices node) => Start(wait, node.Time, node.Consensus.Withdrawn);
+
+    private static Deadline Start(TimeSpan wait, TimeProvider time, CancellationToken withdrawn)
     {
         // The pooled sources run on the system's clock, so a simulated clock needs a source of its own.
         if (!ReferenceEquals(time, TimeProvider.System))
         {
-            return new Deadline(new CancellationTokenSource(wait, time), time, wait);
+            return new Deadline(new CancellationTokenSource(wait, time), time, wait, withdrawn);
         }
 
         if (!_pool.TryDequeue(out var source))
@@ -40,7 +53,7 @@ internal readonly struct Deadline : IDisposable
         }
 
         source.CancelAfter(wait);
-        return new Deadline(source, time, wait);
+        return new Deadline(source, time, wait, withdrawn);
     }
 
     /// <summary>Cancelled when the deadline expires.</summary>
@@ -79,6 +92,8 @@ internal readonly struct Deadline : IDisposable
 
     public void Dispose()
     {
+        _onWithdrawal.Dispose();
+
         // Reuse only a source whose timer has certainly stopped, or it could cancel the next request.
         if (ReferenceEquals(_time, TimeProvider.System) && _pool.Count < MaxPooled && _source.TryReset())
         {

@@ -41,7 +41,7 @@ internal sealed class NodeSession(NodeServices node)
         }
 
         // Ask the leader for its commit index, which is quicker than waiting for its next heartbeat to bring it.
-        using var deadline = Deadline.Start(_catchUpTimeout, node.Time);
+        using var deadline = Deadline.Start(_catchUpTimeout, node);
         _ = await node.Gate.ConfirmAsync(deadline.Token);
         // Reset it unless a newer write was acknowledged meanwhile, so that a node that is cut off waits only once.
         _ = Interlocked.CompareExchange(ref _acknowledged, 0, acknowledged);
@@ -72,7 +72,7 @@ internal sealed class NodeSession(NodeServices node)
             return node.Consensus.Leadership.Leader is not null;
         }
 
-        using var limit = Deadline.Start(left, node.Time);
+        using var limit = Deadline.Start(left, node);
         using var end = limit.ExpireWith(deadline.Token);
         try
         {

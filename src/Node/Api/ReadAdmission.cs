@@ -46,7 +46,7 @@ internal static class ReadAdmission
             return ReadGateResult.NotCaughtUp;
         }
 
-        using var deadline = Deadline.Start(wait, node.Time);
+        using var deadline = Deadline.Start(wait, node);
         using var ending = deadline.ExpireWith(node.Health.Ending);
         using var span = NodeTrace.Begin(Spans.ReadGate);
         var started = node.Time.GetTimestamp();

@@ -218,7 +218,7 @@ internal abstract class RequestContext : IRowMeter
     public virtual Hash128? Variant => null;
 
     /// <summary>Starts a deadline with the caller's timeout.</summary>
-    public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
+    public Deadline StartDeadline() => Deadline.Start(Wait, Node);
 
     /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
     public DefaultsContext CaptureMoment() =>

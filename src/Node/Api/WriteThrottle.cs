@@ -123,7 +123,7 @@ internal sealed class WriteThrottle
     /// </summary>
     private async ValueTask<bool> EnterAsync(RequestContext request, long cost, bool waitsForAll, Deadline deadline)
     {
-        using var wait = Deadline.Start(deadline.Remaining * 0.75, request.Node.Time);
+        using var wait = Deadline.Start(deadline.Remaining * 0.75, request.Node);
         return await _queue.EnterAsync((request.Caller?.Name, cost > Large, waitsForAll), cost, wait.Token);
     }
 

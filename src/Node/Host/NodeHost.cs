@@ -121,6 +121,7 @@ internal sealed partial class NodeHost(
                     DiskSpace = () => space.Current,
                     DiskSpaceNow = space.PollNow,
                     Measures = diagnosis.Metrics.Consensus,
+                    OnDiskWait = ProcessTuning.SetMinThreads,
                     ScrubInterval = options.ScrubInterval,
                     LeaderlessFolders = ReplicaFiles.FoldersIn(Path.Combine(folder.Path, LocalReplica.FolderName)),
                 },
@@ -161,6 +162,7 @@ internal sealed partial class NodeHost(
                 plan
             );
             await using var leaderless = CreateLeaderlessNode(store, space, consensus, connections);
+            consensus.WatchOtherWrites(() => leaderless.IsWriting || audit.IsWriting);
             await using var peers = await PeerListener.StartAsync(
                 options.PeerEndPoint,
                 consensus.ServePeerAsync,

@@ -13,6 +13,12 @@ internal static unsafe class ProcessTuning
     private const int MmapThreshold = -3;
     private const int ArenaMax = -8;
 
+    /// <summary>More than the tasks that can block on a stalled disk, or on a lock that is held across it.</summary>
+    private const int ThreadsForStall = 24;
+
+    // The pool's usual minimum; 0 before Apply.
+    private static int _minThreads;
+
     /// <summary>To be called first: threads that exist already keep the arenas they have.</summary>
     public static void Apply()
     {
@@ -36,7 +42,18 @@ internal static unsafe class ProcessTuning
 
         // One extra thread, because on a follower the pool thread that receives entries also writes them, and waits for
         // the disk.
-        ThreadPool.GetMinThreads(out var workers, out var ports);
-        ThreadPool.SetMinThreads(Math.Max(workers, Environment.ProcessorCount + 1), ports);
+        ThreadPool.GetMinThreads(out var workers, out _);
+        _minThreads = Math.Max(workers, Environment.ProcessorCount + 1);
+        SetMinThreads(isWaitingForDisk: false);
+    }
+
+    /// <summary>The pool replaces only two blocked threads a second, too few to send clients away in time.</summary>
+    public static void SetMinThreads(bool isWaitingForDisk)
+    {
+        if (_minThreads > 0)
+        {
+            ThreadPool.GetMinThreads(out _, out var ports);
+            ThreadPool.SetMinThreads(_minThreads + (isWaitingForDisk ? ThreadsForStall : 0), ports);
+        }
     }
 }

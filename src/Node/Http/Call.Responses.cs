@@ -151,7 +151,8 @@ internal sealed partial class Call
 
         if (status == StatusCodes.Status503ServiceUnavailable)
         {
-            headers.RetryAfter = "1";
+            // A withdrawn node knows that the others work, so its client need not pause before it tries one.
+            headers.RetryAfter = api.IsWithdrawn() ? "0" : "1";
         }
 
         if (problem.Code == ProblemCode.Unauthenticated)

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Leaderless;
@@ -242,8 +243,24 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             return call.RejectAsync(problem);
         }
 
+        if (call.Api.IsWithdrawn() && !IsAboutThisNode(call))
+        {
+            return call.Options.IsForwarded
+                ? call.RespondAsync(new Result.NotLeader())
+                : call.RejectAsync(Withdrawal.Rejection(call.Api));
+        }
+
         return UnreadBody.IsIn(call, Verbs[call.Verb]) ? CheckBodyAndRunAsync(call) : RunAsync(call);
     }
+
+    /// <summary>Whether a request asks for this node's own state or rows, which even a withdrawn node tells.</summary>
+    private bool IsAboutThisNode(Call call) =>
+        !call.IsWrite
+        && (
+            RightToRead <= Right.Monitor
+            || Path.Split('/') is [_, _, "node" or "cluster", ..]
+            || (IsRowRequest && call.Options.Consistency == ReadConsistency.Local)
+        );
 
     /// <summary>
     /// Runs a handler that reads no body, unless the request has a body with a setting that would be ignored.

@@ -29,6 +29,10 @@ internal sealed class ReplicaLog : IRaftLog
 
     public long SyncedIndex => LastIndex;
 
+    public SyncTimes Syncs { get; } = new();
+
+    public Task ProbeAsync() => Task.CompletedTask;
+
     public long? TermAt(long index) => index <= LastIndex ? 1 : null;
 
     public long Append(long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)

@@ -152,7 +152,7 @@ internal static class BackupRequest
             };
         }
 
-        using var deadline = Deadline.Start(options.Wait, node.Time);
+        using var deadline = Deadline.Start(options.Wait, node);
         return await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token) switch
         {
             ReadGateResult.Open

@@ -231,7 +231,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         }
 
         // The time is up. Leaving the queue is a write of its own, with the node's default timeout.
-        using var deadline = Deadline.Start(Node.Options.Wait, Node.Time);
+        using var deadline = Deadline.Start(Node.Options.Wait, Node);
         switch (await Node.LockExits.LeaveAsync(_acquire.Name, _acquire.Owner, deadline.Token))
         {
             case LockExit.Holds holds:
@@ -270,7 +270,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 : Held(held, TimeSpan.FromMilliseconds(_acquire.TtlMs), revision);
         }
 
-        using var deadline = Deadline.Start(Remaining, Node.Time);
+        using var deadline = Deadline.Start(Remaining, Node);
         var response = await Node.Leases.KeepAliveAsync(held.Lease, deadline.Token);
         if (response is LeaseResponse.Ending)
         {

@@ -66,7 +66,7 @@ internal static class ReadPath
             }
 
             // The deadline is created only now, because the gate has its own timer and most reads need no second one.
-            using var deadline = Deadline.Start(left, node.Time);
+            using var deadline = Deadline.Start(left, node);
             if (
                 await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !canForwardNow) is
                 { } result

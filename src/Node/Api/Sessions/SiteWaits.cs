@@ -85,7 +85,7 @@ internal sealed class SiteWaits(NodeServices node)
         }
 
         var waiter = new Waiter(request.Options.OtherSites!, awaited);
-        using var deadline = Deadline.Start(wait, node.Time);
+        using var deadline = Deadline.Start(wait, node);
         using var onShutdown = deadline.ExpireWith(node.Health.Ending);
         using var onAbort = deadline.ExpireWith(request.Aborted);
         Add(waiter);

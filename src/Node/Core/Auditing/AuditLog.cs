@@ -25,6 +25,9 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
 
     public string Path => _file.Path;
 
+    /// <summary>Whether a line waits for the disk.</summary>
+    public bool IsWriting => _writeLock.CurrentCount == 0;
+
     /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>
     public AuditRateLimiter RejectionLimiter { get; } = new(burst: 100, interval: TimeSpan.FromSeconds(10), time);
 

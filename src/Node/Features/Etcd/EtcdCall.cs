@@ -114,7 +114,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <param name="outlivesClient">Whether it continues after the client has gone.</param>
     public async ValueTask<Reply> StepAsync(Func<EtcdCall, ValueTask<Reply>> act, bool outlivesClient = false)
     {
-        using var stepDeadline = Deadline.Start(Node.Options.EtcdWait, Node.Time);
+        using var stepDeadline = Deadline.Start(Node.Options.EtcdWait, Node);
         var step = new EtcdCall(http, stepDeadline, outlivesClient ? CancellationToken.None : aborted)
         {
             Caller = Caller,

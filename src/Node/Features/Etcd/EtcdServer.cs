@@ -273,14 +273,22 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return fault;
         }
 
-        // A stream outlives the deadline of a run, and ends only at its client's own timeout.
-        using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
+        var withdrawn = method.IsAboutThisNode(request) ? CancellationToken.None : api.Consensus.Withdrawn;
+        if (withdrawn.IsCancellationRequested)
+        {
+            return IsForwarded(http) ? EtcdStatus.NotLeader : EtcdStatus.TryAnother;
+        }
+
+        // A stream outlives the deadline of a run, and ends at its client's own timeout. A wait outlives it too.
+        using var streamLimit = method.StaysOpen
+            ? CancelAfter(method.IsStream ? clientTimeout : null, http.Aborted, withdrawn)
+            : null;
         ResponseMeter? budget = null;
         for (var runs = 0; ; runs++)
         {
             // The deadline bounds the waits of one run: by what is left of the client's timeout, or by --etcd-wait.
             var left = clientTimeout - api.Time.GetElapsedTime(startedAt);
-            using var deadline = Deadline.Start(Within(left, api.Options.EtcdWait), api.Time);
+            using var deadline = Deadline.Start(Within(left, api.Options.EtcdWait), api);
             var call = CreateCall(http, credentials, deadline, budget, streamLimit?.Token ?? http.Aborted);
 
             // The caller's token may have ended during a wait.
@@ -288,6 +296,12 @@ internal sealed class EtcdServer(Http.HttpServices api)
             var reply =
                 (hasWaited ? call.Readmit() : null)
                 ?? await RunAsync(call, method, stream, request, usesClientTimeout: left < api.Options.EtcdWait);
+
+            if (withdrawn.IsCancellationRequested && IsUnserved(reply.Status))
+            {
+                // The Go client resumes a stream or a read elsewhere after this status, and does not repeat a write.
+                return method.StaysOpen ? EtcdStatus.Stopped : EtcdStatus.TimedOut;
+            }
 
             // A unary call that is rejected as overloaded has changed nothing, so it may run again. If it lacked memory
             // for its response, wait for that memory, which the next run inherits.
@@ -385,10 +399,10 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
         catch (OperationCanceledException)
             when (!call.Http.Aborted.IsCancellationRequested
-                && (method.IsStream ? call.Aborted.IsCancellationRequested : deadline.IsExpired)
+                && (call.Aborted.IsCancellationRequested || (!method.IsStream && deadline.IsExpired))
             )
         {
-            // The client is still connected, so it was the timeout that cancelled the call.
+            // The client is still connected, so the timeout or a withdrawal has cancelled the call.
             return EtcdStatus.DeadlineExceeded;
         }
     }
@@ -404,6 +418,11 @@ internal sealed class EtcdServer(Http.HttpServices api)
                 Permissions.Check(caller, method.RequiredRight) ?? caller.Require(method.Capability)
             );
 
+    private static bool IsUnserved(EtcdStatus status) =>
+        status == EtcdStatus.DeadlineExceeded || status == EtcdStatus.TooManyRequests;
+
+    private static bool IsForwarded(Call http) => http.Request.Headers.ContainsKey(HeaderNames.ForwardedBy);
+
     private static EtcdCall CreateCall(
         Call http,
         Credentials credentials,
@@ -416,19 +435,23 @@ internal sealed class EtcdServer(Http.HttpServices api)
             UsedBudget = budget,
             Caller = http.Caller,
             Credentials = credentials,
-            IsForwarded = http.Request.Headers.ContainsKey(HeaderNames.ForwardedBy),
+            IsForwarded = IsForwarded(http),
             NeedsLeader = http.Request.Headers["hasleader"].ToString() == "true",
         };
 
     /// <summary>
     /// Creates a token source that ends a stream at its client's deadline, unless that is too far off for a timer.
     /// </summary>
-    private static CancellationTokenSource CancelAfter(TimeSpan time, CancellationToken aborted)
+    private static CancellationTokenSource CancelAfter(
+        TimeSpan? time,
+        CancellationToken aborted,
+        CancellationToken withdrawn
+    )
     {
-        var limit = CancellationTokenSource.CreateLinkedTokenSource(aborted);
+        var limit = CancellationTokenSource.CreateLinkedTokenSource(aborted, withdrawn);
         if (time < _maxTimer)
         {
-            limit.CancelAfter(time);
+            limit.CancelAfter(time.Value);
         }
 
         return limit;

@@ -29,11 +29,13 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     private bool _isSendingRows;
     private bool _isCatchingUp = true;
 
-    /// <summary>Runs until the reader disconnects or can't keep up, or the node stops.</summary>
+    /// <summary>Runs until the reader disconnects or can't keep up, or the node stops or withdraws.</summary>
     public async ValueTask RunAsync()
     {
         var interval = _hub.Limits.ProgressInterval;
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
+        var withdrawn = call.Api.Consensus.Withdrawn;
+        await using var onWithdrawal = withdrawn.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         // A random first delay spreads the notices of readers that connected together.
         await using var progressTimer = _hub.Time.CreateTimer(
             static state => ((FeedStream)state!).RequestProgress(),
@@ -49,6 +51,12 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             {
                 _hub.ClosedStopping.Add();
                 await EndAsync("stopping", "the node stops: resume at another node");
+                return;
+            }
+
+            if (withdrawn.IsCancellationRequested)
+            {
+                await EndAsync("stalled", "the node's disk is stalled: resume at another node");
                 return;
             }
 

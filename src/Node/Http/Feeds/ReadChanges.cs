@@ -71,7 +71,7 @@ internal static class ReadChanges
     {
         Problem? problem;
         // Use the node's default timeout. The request's own is the time to wait for events, and may be zero.
-        using (var deadline = Deadline.Start(call.Api.Options.Wait, call.Api.Time))
+        using (var deadline = Deadline.Start(call.Api.Options.Wait, call.Api))
         {
             problem = query.Check(call, out _) ?? await SessionCheck.SettleAsync(call, deadline);
         }

@@ -93,7 +93,7 @@ internal sealed partial class Forwarder
             {
                 // ConfirmAsync waits until this node has applied the write, so that the client's next request here sees
                 // it. The write is committed either way, so its response is relayed even if this times out.
-                using var applyWait = Deadline.Start(deadline.Remaining, call.Node.Time);
+                using var applyWait = Deadline.Start(deadline.Remaining, call.Node);
                 _ = await call.Node.Gate.ConfirmAsync(applyWait.Token);
             }
 

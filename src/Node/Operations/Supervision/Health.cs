@@ -59,12 +59,12 @@ internal sealed class Health(
     /// <summary>
     /// The checks that must pass for this node to serve tables without a leader, which need no Raft log.
     /// </summary>
-    /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
+    /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk.</param>
     public Check[] LeaderlessChecks(bool probesDisk = true) =>
         Array.FindAll(Checks(probesDisk), check => check.Name is not ("leader" or "applied"));
 
     /// <summary>The checks that must pass for this node to serve.</summary>
-    /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
+    /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk.</param>
     public Check[] Checks(bool probesDisk = true)
     {
         var status = consensus.Status;
@@ -81,7 +81,7 @@ internal sealed class Health(
             new("rebuilt", WhyNotRebuilt(status)),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
-            new("store", probesDisk ? ProbeDisk() : null),
+            new("store", WhyStalled(status) ?? (probesDisk ? ProbeDisk() : null)),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
             .. IncompleteReplicas() is { } incomplete
                 ? [new("copies", WhyIncomplete(incomplete))]
@@ -89,8 +89,16 @@ internal sealed class Health(
         ];
     }
 
+    private static string? WhyStalled(ConsensusStatus status) =>
+        status.DiskHealth == DiskHealth.Stalled ? status.DiskProblem : null;
+
     private string? WhyNoLeader(ConsensusStatus status) =>
-        status.Leader is null ? "no leader is known" : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id);
+        status switch
+        {
+            { Leader: { } leader } => status.LeaderUnreachable ?? WhyNotForward(leader.Id),
+            _ when consensus.Withdrawn.IsCancellationRequested => "this node follows none while its disk is stalled",
+            _ => "no leader is known",
+        };
 
     private static string? WhyNotRebuilt(ConsensusStatus status)
     {

@@ -116,6 +116,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>How many replicas a row has in a table that all voters store.</summary>
     public int Replicas => _nodes.Current.Nodes.Length;
 
+    /// <summary>Whether a write to this node's replica waits for the disk.</summary>
+    public bool IsWriting => _local.Current?.Files.IsSyncing == true;
+
     /// <summary>Shows and changes which members own the partitions of placed tables.</summary>
     public Placement Placement { get; }
 

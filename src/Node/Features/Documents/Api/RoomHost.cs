@@ -38,7 +38,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     {
         var request = new InternalRequest(node);
         var change = new DocumentWrite(name, write);
-        using var deadline = Deadline.Start(node.Options.Wait, node.Time);
+        using var deadline = Deadline.Start(node.Options.Wait, node);
         var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
         // A write requires that one of the document's rows, its witness, still exists, so that it can't bring a deleted
         // document back. If that row is gone, retry with another one. If there is none, the document was deleted.

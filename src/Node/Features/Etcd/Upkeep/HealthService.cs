@@ -16,7 +16,8 @@ internal sealed class HealthService(NodeServices api)
 
     // As in etcd, a node without a leader counts as serving, so that a probe does not restart it when other nodes are
     // down.
-    private ServingStatus CurrentStatus => api.Health.IsStopping ? ServingStatus.NotServing : ServingStatus.Serving;
+    private ServingStatus CurrentStatus =>
+        api.Health.IsStopping || api.IsWithdrawn() ? ServingStatus.NotServing : ServingStatus.Serving;
 
     /// <summary>
     /// Reports whether this node is serving. There is one state for all services, under the empty name.

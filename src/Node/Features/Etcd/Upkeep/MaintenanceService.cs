@@ -48,6 +48,11 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             IsLearner = status.Role == Role.Learner,
             StorageVersion = api.Options.EtcdVersion.ToString(fieldCount: 2),
         };
+        if (status.DiskHealth == DiskHealth.Stalled)
+        {
+            response.Errors.Add($"raftcluster: {status.DiskProblem}");
+        }
+
         if (status.Leader is null)
         {
             response.Errors.Add(EtcdStatus.NoLeader.Text);

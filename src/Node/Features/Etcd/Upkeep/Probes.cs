@@ -109,7 +109,7 @@ internal sealed class Probes(Http.HttpServices api)
             return "RAFT NO LEADER";
         }
 
-        using var deadline = Deadline.Start(api.Options.EtcdWait, api.Time);
+        using var deadline = Deadline.Start(api.Options.EtcdWait, api);
         return await api.Session.ConfirmAsync(deadline) == ReadGateResult.Open
             ? null
             : "RANGE ERROR:etcdserver: request timed out";

@@ -57,6 +57,11 @@ internal abstract class EtcdMethod : RpcMethod
             ? EtcdStatus.TimedOut
             : status;
 
+    /// <summary>Whether a call asks for this node's own state or rows, which even a withdrawn node tells.</summary>
+    public bool IsAboutThisNode(IMessage? request) =>
+        request is RangeRequest { Serializable: true } or MemberListRequest { Linearizable: false } or StatusRequest
+        || Name is "Health/Check" or "Health/Watch";
+
     /// <summary>Reads the request without waiting. A stream has none, because its handler reads for itself.</summary>
     /// <returns>
     /// The request or the error, or neither for a stream. Null if the request has not arrived completely.

@@ -124,6 +124,12 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     public static readonly EtcdStatus LeaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
     public static readonly EtcdStatus NotCapable = new(StatusCode.Unavailable, "etcdserver: not capable");
     public static readonly EtcdStatus Stopped = new(StatusCode.Unavailable, "etcdserver: server stopped");
+
+    /// <summary>
+    /// This node serves no clients now. With this text, etcd's Go client repeats even a write at its next endpoint, so
+    /// it is only for calls that have changed nothing.
+    /// </summary>
+    public static readonly EtcdStatus TryAnother = new(StatusCode.Unavailable, "there is no connection available");
     public static readonly EtcdStatus TimedOut = new(StatusCode.Unavailable, "etcdserver: request timed out");
     public static readonly EtcdStatus DeadlineExceeded = new(StatusCode.DeadlineExceeded, "context deadline exceeded");
     public static readonly EtcdStatus ClaimLost = new(StatusCode.Unknown, "mutex: session is expired");

@@ -41,6 +41,8 @@ internal sealed class ReplicaFiles : IAsyncDisposable
 
     public long LastIndex => _log.LastIndex;
 
+    public bool IsSyncing => _log.LastIndex > _log.SyncedIndex;
+
     public static (string Log, string Rows) FoldersIn(string folder) =>
         (Path.Combine(folder, "log"), Path.Combine(folder, "rows"));
 

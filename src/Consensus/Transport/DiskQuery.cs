@@ -1,0 +1,56 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Consensus.Transport;
+
+/// <summary>A node that doubts its disk asks a voter how that one's disk does.</summary>
+/// <param name="Health">The sender's judgement of its own disk.</param>
+/// <param name="Waited">How long the sender has waited for its disk; zero if it needs no probe.</param>
+internal readonly record struct DiskQuery(DiskHealth Health, TimeSpan Waited)
+{
+    public byte[] ToFrame() => Frame.Numbers(FrameKind.CompareDisk, (long)Health, Waited.Ticks);
+
+    public static DiskQuery Read(ReadOnlyMemory<byte> body)
+    {
+        var reader = SpanReader.OfUntrusted(body.Span);
+        var health = reader.I64();
+        return health is >= 0 and <= (long)DiskHealth.Stalled
+            ? new DiskQuery((DiskHealth)health, TimeSpan.FromTicks(reader.I64()))
+            : throw new InvalidDataException($"a disk has no health {health}");
+    }
+}
+
+/// <summary>A voter's response to a <see cref="DiskQuery"/>.</summary>
+/// <param name="Applied">The last index that it has applied.</param>
+/// <param name="SyncTime">How long its syncs take.</param>
+/// <param name="HasSynced">Whether it has written and synced since the query arrived.</param>
+/// <param name="IsOnProbation">Whether its own disk was slow or stalled lately.</param>
+internal readonly record struct DiskReply(
+    long Term,
+    long Applied,
+    TimeSpan SyncTime,
+    bool HasSynced,
+    bool IsOnProbation
+)
+{
+    public byte[] ToFrame() =>
+        Frame.Numbers(
+            FrameKind.CompareDiskReply,
+            Term,
+            Applied,
+            SyncTime.Ticks,
+            HasSynced ? 1 : 0,
+            IsOnProbation ? 1 : 0
+        );
+
+    public static DiskReply Read(ReadOnlyMemory<byte> body)
+    {
+        var reader = SpanReader.OfUntrusted(body.Span);
+        return new DiskReply(
+            Term: reader.I64(),
+            Applied: reader.I64(),
+            SyncTime: TimeSpan.FromTicks(Math.Clamp(reader.I64(), 0, TimeSpan.TicksPerDay)),
+            HasSynced: reader.I64() != 0,
+            IsOnProbation: reader.I64() != 0
+        );
+    }
+}

@@ -1,0 +1,247 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Consensus.Voting;
+
+/// <summary>The node's work at one tick.</summary>
+/// <param name="Syncs">How many syncs the log has finished.</param>
+/// <param name="IsSyncing">Whether an entry or a probe waits for the next one.</param>
+/// <param name="SyncTime">How long the last ones took.</param>
+/// <param name="Applying">The index of the entry that is being applied; 0 for none.</param>
+/// <param name="Voters">The names of all voters.</param>
+/// <param name="Jitter">How far the tick missed its time, which shows how long threads wait for a processor.</param>
+internal readonly record struct DiskView(
+    long Syncs,
+    bool IsSyncing,
+    TimeSpan SyncTime,
+    long Applying,
+    string[] Voters,
+    TimeSpan Jitter
+);
+
+/// <summary>A node's judgement of its disk.</summary>
+/// <param name="Problem">The evidence, for operators; null for a healthy disk.</param>
+/// <param name="IsOvertaken">Whether the node is stalled while a majority of the voters is proven to work.</param>
+internal sealed record DiskVerdict(DiskHealth Health, string? Problem = null, bool IsOvertaken = false)
+{
+    public static DiskVerdict Ok { get; } = new(DiskHealth.Ok);
+}
+
+/// <summary>
+/// Judges this node's disk by comparing it with those of the voters. Only a majority that does better without this node
+/// is a reason to act, so nothing follows when all disks are slow together.
+/// </summary>
+/// <param name="limit">How long a sync may take while the others' disks work. All other times are multiples.</param>
+/// <param name="firstProbation">How long a disk must be healthy after its first trouble, before it is trusted.</param>
+/// <remarks>
+/// Time is counted in ticks, so a pause of the process counts as one. Like <see cref="ElectionRules"/>, these rules
+/// have no clock, tasks or sockets. Not thread-safe.
+/// </remarks>
+internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
+{
+    /// <summary>One disk is better than another if it is this many times as quick.</summary>
+    private const int Factor = 4;
+
+    /// <summary>After so many limits, a sync is reported as stalled without any comparison.</summary>
+    private const int LimitsUntilReported = 3;
+
+    private const int LimitsUntilSlow = 3;
+    private const int LimitsForAnEntry = 5;
+    private const int MaxDoublings = 6;
+
+    /// <summary>A smaller difference between two disks is not worth a change of leader.</summary>
+    private static readonly TimeSpan _minDifference = TimeSpan.FromMilliseconds(20);
+
+    private static readonly TimeSpan _forgottenAfter = TimeSpan.FromHours(1);
+
+    private readonly Dictionary<string, (DiskReply Reply, TimeSpan RoundTrip, TimeSpan At)> _replies = [];
+    private DiskView _view;
+    private TimeSpan _jitter;
+    private TimeSpan _syncedAt;
+    private TimeSpan _nextQueryAt;
+    private DiskHealth _reported;
+    private Wait? _sync;
+    private Wait? _entry;
+    private TimeSpan? _slowSince;
+
+    // When the disk was last unhealthy, and how often it has become so again after a probation.
+    private (TimeSpan At, int Relapses)? _trouble;
+
+    /// <summary>The time between two calls of <see cref="Tick"/>.</summary>
+    public TimeSpan Period { get; } = Min(SharedTimer.Period, limit / 5);
+
+    public TimeSpan Now { get; private set; }
+
+    public DiskVerdict Verdict { get; private set; } = DiskVerdict.Ok;
+
+    /// <summary>Whether the same sync or entry was pending at the last two ticks.</summary>
+    public bool IsWaiting => Waited > TimeSpan.Zero;
+
+    /// <summary>Whether the disk was unhealthy too recently for this node to seek the leadership.</summary>
+    public bool IsOnProbation => _trouble is var (at, relapses) && Now - at < firstProbation * (1 << relapses);
+
+    /// <summary>How long a sync takes, including one that has not ended.</summary>
+    public TimeSpan SyncTime => Max(_view.SyncTime, AgeOf(_sync));
+
+    private TimeSpan Waited => Max(AgeOf(_sync), AgeOf(_entry));
+
+    /// <summary>Advances the time, and renews the verdict.</summary>
+    public void Tick(in DiskView view)
+    {
+        Now += Period;
+        _syncedAt = view.Syncs == _view.Syncs ? _syncedAt : Now;
+        _view = view;
+        _jitter += (Min(view.Jitter, Period) - _jitter) / 8;
+        _sync = view.IsSyncing ? Continue(_sync, view.Syncs) : null;
+        _entry = view.Applying > 0 ? Continue(_entry, view.Applying) : null;
+        _slowSince = IsMajority(IsQuicker) ? _slowSince ?? Now : null;
+        Verdict = Judge();
+        if (Verdict.Health != DiskHealth.Ok)
+        {
+            var relapses =
+                _trouble is var (at, count) && Now - at < _forgottenAfter ? count + (IsOnProbation ? 0 : 1) : 0;
+            _trouble = (Now, Math.Min(relapses, MaxDoublings));
+        }
+    }
+
+    /// <summary>Whether a log that has no sync to judge by should test the disk now.</summary>
+    /// <param name="isOtherWritePending">Whether something outside the log waits for the disk.</param>
+    public bool NeedsProbe(bool isOtherWritePending)
+    {
+        // A write may have to wait for a probe, so a slow disk gets fewer.
+        var isDoubted = isOtherWritePending || _entry is not null || (_slowSince is not null && !IsOnProbation);
+        return _sync is null && Now - _syncedAt >= (isDoubted ? TimeSpan.Zero : limit * 2) + (_view.SyncTime * 2);
+    }
+
+    /// <summary>The query for all other voters at this tick; null for none. A quick disk needs none.</summary>
+    public DiskQuery? NextQuery()
+    {
+        var needsProof = IsWaiting && !Verdict.IsOvertaken;
+        var isDoubted = Verdict.Health != DiskHealth.Ok || _view.SyncTime > _minDifference;
+        if (!needsProof && Verdict.Health == _reported && !(isDoubted && Now >= _nextQueryAt))
+        {
+            return null;
+        }
+
+        (_reported, _nextQueryAt) = (Verdict.Health, Now + (Period * 3));
+        return new DiskQuery(Verdict.Health, needsProof ? Waited : TimeSpan.Zero);
+    }
+
+    /// <summary>Whether to probe for another node. A disk that is no better would only delay its own writes.</summary>
+    public bool CanProve(in DiskQuery query) => !IsWaiting && query.Waited > _view.SyncTime * Factor;
+
+    /// <summary>Records a voter's reply to the query of the tick at <paramref name="askedAt"/>.</summary>
+    public void OnReply(string voter, TimeSpan askedAt, in DiskReply reply, TimeSpan roundTrip)
+    {
+        _replies[voter] = (reply, roundTrip, Now);
+        _sync?.Record(voter, reply.HasSynced && askedAt >= _sync.Since, Now + Period);
+        _entry?.Record(voter, reply.Applied >= _entry.Position, Now + Period);
+    }
+
+    /// <summary>Whether a voter would do better as the leader than this node with its slow disk.</summary>
+    public bool IsBetter(string voter) => IsQuicker(voter) && !_replies[voter].Reply.IsOnProbation;
+
+    /// <summary>Whether a voter has reported a term after this one.</summary>
+    public bool KnowsTermAfter(long term) => _replies.Values.Any(known => known.Reply.Term > term);
+
+    private DiskVerdict Judge()
+    {
+        // The longer the others took, the longer this node gets: disks that hung together do not recover at one moment.
+        var isOvertaken = IsOvertaken(_sync, took => Max(limit, took + Min(took, limit * LimitsUntilReported)));
+        if (isOvertaken || AgeOf(_sync) >= limit * LimitsUntilReported)
+        {
+            return Stalled("a sync of the log", _sync, isOvertaken);
+        }
+
+        if (IsOvertaken(_entry, took => Max(limit * LimitsForAnEntry, took * Factor)))
+        {
+            return Stalled("a write to the rows", _entry, isOvertaken: true);
+        }
+
+        // The newest sync must be that late, or a few slow ones before an idle time would be enough.
+        if (_syncedAt - _slowSince >= limit * LimitsUntilSlow)
+        {
+            var others = _view.Voters.Where(IsQuicker).Select(voter => _replies[voter].Reply.SyncTime).Max();
+            return new DiskVerdict(
+                DiskHealth.Slow,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"its disk is slow: a sync takes {_view.SyncTime.TotalMilliseconds:0} ms, "
+                        + $"and {others.TotalMilliseconds:0.#} ms on a majority of the voters"
+                )
+            );
+        }
+
+        return DiskVerdict.Ok;
+    }
+
+    private DiskVerdict Stalled(string work, Wait? wait, bool isOvertaken) =>
+        new(
+            DiskHealth.Stalled,
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"its disk is stalled: {work} has not ended for {AgeOf(wait).TotalSeconds:0} s"
+            ),
+            isOvertaken
+        );
+
+    /// <summary>Once a wait is overtaken, it stays so until it ends.</summary>
+    /// <param name="allowed">Gives the time for this node, from the time after which a voter had done the same.</param>
+    private bool IsOvertaken(Wait? wait, Func<TimeSpan, TimeSpan> allowed)
+    {
+        if (wait is null)
+        {
+            return false;
+        }
+
+#if CHAOS
+        wait.IsOvertaken |=
+            AgeOf(wait) >= limit && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.StallUncompared);
+#endif
+        return wait.IsOvertaken |= IsMajority(voter =>
+            wait.Proofs.TryGetValue(voter, out var took)
+            && AgeOf(wait) >= allowed(took)
+            && Now - _replies[voter].At <= limit / 2
+        );
+    }
+
+    // A commit waits for a round trip anyway, and a thread that wakes late makes a sync look longer than it is.
+    private bool IsQuicker(string voter)
+    {
+        if (!_replies.TryGetValue(voter, out var known) || Now - known.At > limit * 2)
+        {
+            return false;
+        }
+
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.ReplicationMutants.SlowUncompared))
+        {
+            return _view.SyncTime > _minDifference;
+        }
+
+#endif
+        return _view.SyncTime > _minDifference + (known.Reply.SyncTime * Factor) + known.RoundTrip + (_jitter * 2);
+    }
+
+    private bool IsMajority(Func<string, bool> counts) => _view.Voters.Count(counts) > _view.Voters.Length / 2;
+
+    private Wait Continue(Wait? wait, long position) => wait?.Position == position ? wait : new Wait(position, Now);
+
+    private TimeSpan AgeOf(Wait? wait) => wait is null ? TimeSpan.Zero : Now - wait.Since;
+
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+
+    private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
+
+    /// <summary>One sync, or the application of one entry, that has not ended.</summary>
+    private sealed record Wait(long Position, TimeSpan Since)
+    {
+        /// <summary>For each voter that is ahead: how long this wait had lasted when it first showed that.</summary>
+        public Dictionary<string, TimeSpan> Proofs { get; } = [];
+
+        public bool IsOvertaken { get; set; }
+
+        public void Record(string voter, bool isAhead, TimeSpan now) =>
+            _ = isAhead ? Proofs.TryAdd(voter, now - Since) : Proofs.Remove(voter);
+    }
+}
