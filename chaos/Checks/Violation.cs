@@ -61,7 +61,7 @@ internal enum Promise
     /// <summary>A subscription delivers every change, in the order of its key, to one worker at a time.</summary>
     SubscriptionsDeliver,
 
-    /// <summary>A node whose disk fails exits.</summary>
+    /// <summary>A node whose disk fails exits, and one whose disk hangs sends its clients away.</summary>
     NodesFailStop,
 
     /// <summary>A backup that a node sent to its end can be restored.</summary>

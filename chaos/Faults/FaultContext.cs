@@ -15,6 +15,7 @@ internal sealed class FaultContext
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     private readonly HashSet<string> _claimed = [];
+    private int _activeFaults;
 
     /// <summary>The node's program.</summary>
     public required NodeProgram Program { get; init; }
@@ -53,6 +54,22 @@ internal sealed class FaultContext
 
     /// <summary>Whether any client has used a table without a leader.</summary>
     public bool UsesLeaderless => Journal.Records.Any(record => record is Operation { IsLeaderless: true });
+
+    public int ActiveFaults => Volatile.Read(ref _activeFaults);
+
+    /// <summary>Runs a fault, and counts it in <see cref="ActiveFaults"/> meanwhile.</summary>
+    public async Task RunAsync(Fault fault, Random chance, TimeSpan hold, FaultReport report)
+    {
+        Interlocked.Increment(ref _activeFaults);
+        try
+        {
+            await fault.RunAsync(this, chance, hold, report);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _activeFaults);
+        }
+    }
 
     /// <summary>The leader, according to the nodes; null when there is none.</summary>
     public async Task<NodeProcess?> LeaderAsync()

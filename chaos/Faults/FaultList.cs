@@ -132,6 +132,13 @@ internal static class FaultList
             "SIGKILL of a node right before a certain write, sync or rename of its log or rows, and a restart"
         ),
         new SlowDiskFault("slow-disk", "each sync of a node takes 200 to 800 ms longer"),
+        new SlowDiskFault("slow-disks", "each sync of every node takes 200 to 800 ms longer", isOfAll: true),
+        new HungDiskFault(
+            "hung-disk",
+            "no write or sync of a node ends: it must send its clients away",
+            DiskCalls.Write | DiskCalls.PositionedWrite | DiskCalls.Sync | DiskCalls.DataSync
+        ),
+        new HungDiskFault("hung-sync", "as hung-disk, but only fdatasync hangs", DiskCalls.DataSync),
         new DiskErrorFault("disk-error", "every fdatasync of a node fails: it must end"),
         new DiskFullFault("disk-full", "a node's disk has no room left: it must end"),
         new PowerFault("power-one", "the power of one node's disk is cut", Whom.Leader),

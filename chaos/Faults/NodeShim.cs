@@ -48,7 +48,9 @@ internal static class NodeShim
     private const int SlowAt = 128;
     private const int SlowedAt = 136;
     private const int MetAt = 144;
-    private const int ToldBytes = 1_168;
+    private const int HungAt = 1_168;
+    private const int HeldAt = 1_172;
+    private const int ToldBytes = 1_176;
 
     /// <summary>Compiles it.</summary>
     /// <param name="folder">The folder for the library and its control files.</param>
@@ -99,7 +101,7 @@ internal static class NodeShim
         Encoding.UTF8.GetBytes(part, told.AsSpan(PartAt, SlowAt - PartAt - 1));
         using var file = File.OpenHandle(Calls(folder, node), FileMode.Open, FileAccess.Write);
         RandomAccess.Write(file, told, 0);
-        RandomAccess.Write(file, new byte[ToldBytes - MetAt], MetAt);
+        RandomAccess.Write(file, new byte[HungAt - MetAt], MetAt);
 
         // Write the number last, because it arms the countdown.
         BinaryPrimitives.WriteInt32LittleEndian(told.AsSpan(LeftAt), number);
@@ -137,6 +139,17 @@ internal static class NodeShim
     /// <summary>How many syncs of a node have been delayed so far.</summary>
     public static long SlowedSyncs(string folder, string node) =>
         BinaryPrimitives.ReadInt64LittleEndian(File.ReadAllBytes(Calls(folder, node)).AsSpan(SlowedAt));
+
+    /// <summary>Makes these calls of a node hang, and lets all others go on.</summary>
+    public static void Hang(string folder, string node, DiskCalls calls)
+    {
+        using var file = File.OpenHandle(Calls(folder, node), FileMode.Open, FileAccess.Write);
+        RandomAccess.Write(file, BitConverter.GetBytes((int)calls), HungAt);
+    }
+
+    /// <summary>How many calls of a node have hung so far.</summary>
+    public static int HungCalls(string folder, string node) =>
+        BinaryPrimitives.ReadInt32LittleEndian(File.ReadAllBytes(Calls(folder, node)).AsSpan(HeldAt));
 
     private static string Calls(string folder, string node) => Path.Combine(folder, $"{node}.calls");
 

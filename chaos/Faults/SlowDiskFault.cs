@@ -1,7 +1,7 @@
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Slows the syncs of a node's disk. Acknowledgements come later, and nothing else may change.</summary>
-internal sealed class SlowDiskFault(string name, string what) : Fault(name, what)
+/// <summary>Slows the syncs of one disk or of all. Acknowledgements come later, and a leader may hand over.</summary>
+internal sealed class SlowDiskFault(string name, string what, bool isOfAll = false) : Fault(name, what)
 {
     private static readonly TimeSpan _least = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _most = TimeSpan.FromMilliseconds(800);
@@ -12,30 +12,41 @@ internal sealed class SlowDiskFault(string name, string what) : Fault(name, what
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
-        if (await context.TakeOneAsync(chance, report) is not ({ } node, { } claim))
+        var one = chance.Next(2) == 0 ? Whom.Leader : Whom.Follower;
+        if (await context.TakeAsync(isOfAll ? Whom.All : one, chance, report) is not ({ } nodes, { } claim))
         {
             return;
         }
 
         using (claim)
         {
-            var before = NodeShim.SlowedSyncs(context.Folder, node.Id);
+            var before = Slowed();
             try
             {
-                NodeShim.SlowSyncs(context.Folder, node.Id, _least, _most);
+                Slow(_least, _most);
                 await context.HoldAsync(hold);
             }
             finally
             {
-                NodeShim.SlowSyncs(context.Folder, node.Id, TimeSpan.Zero, TimeSpan.Zero);
+                Slow(TimeSpan.Zero, TimeSpan.Zero);
             }
 
-            var slowed = NodeShim.SlowedSyncs(context.Folder, node.Id) - before;
+            var slowed = Slowed() - before;
             if (slowed > 0)
             {
                 report.TookEffect(
                     $"{slowed} syncs took {_least.TotalMilliseconds} to {_most.TotalMilliseconds} ms longer"
                 );
+            }
+        }
+
+        long Slowed() => nodes.Sum(node => NodeShim.SlowedSyncs(context.Folder, node.Id));
+
+        void Slow(TimeSpan least, TimeSpan most)
+        {
+            foreach (var node in nodes)
+            {
+                NodeShim.SlowSyncs(context.Folder, node.Id, least, most);
             }
         }
     }

@@ -9,10 +9,11 @@
 #include <time.h>
 #include <unistd.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 
 /* The calls by which a node brings things to its disk: when it is told to, the process
-   ends right before one of them, or syncs take longer. */
+   ends right before one of them, syncs take longer, or calls hang. */
 enum call { WRITE = 1, PWRITE = 2, FSYNC = 4, FDATASYNC = 8, RENAME = 16 };
 
 /* A file that the harness writes, that the node has mapped, and that is there when the node is not: NodeShim knows it, too. */
@@ -25,6 +26,8 @@ struct told
     int32_t most;   /* and at most: 0 for none */
     int64_t slowed; /* how many did */
     char met[1024]; /* the call before which the process ended, and the file */
+    int32_t hung;   /* which calls on files hang until the harness clears this */
+    int32_t held;   /* how many did */
 };
 
 static struct told *told;
@@ -85,9 +88,30 @@ static void meet(enum call call, const char *name, const char *path)
     }
 }
 
+static int is_hung(enum call call)
+{
+    return told != NULL && (__atomic_load_n(&told->hung, __ATOMIC_SEQ_CST) & call) != 0;
+}
+
+/* Pipes and sockets are on no disk, and the standard streams may be on another one. */
+static void hang(enum call call, int descriptor)
+{
+    struct stat file;
+    if (is_hung(call) && descriptor > STDERR_FILENO && fstat(descriptor, &file) == 0
+        && (S_ISREG(file.st_mode) || S_ISDIR(file.st_mode)))
+    {
+        __atomic_add_fetch(&told->held, 1, __ATOMIC_SEQ_CST);
+        while (is_hung(call))
+        {
+            usleep(10000);
+        }
+    }
+}
+
 static void meet_descriptor(enum call call, const char *name, int descriptor)
 {
     char link[64], path[512];
+    hang(call, descriptor);
     if (told == NULL || __atomic_load_n(&told->left, __ATOMIC_SEQ_CST) <= 0)
     {
         return;

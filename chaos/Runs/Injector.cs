@@ -61,7 +61,7 @@ internal sealed class Injector(FaultContext context)
                 return;
             }
 
-            await planned.Fault.RunAsync(context, new Random(planned.Seed), planned.Hold, running.Report);
+            await context.RunAsync(planned.Fault, new Random(planned.Seed), planned.Hold, running.Report);
         }
         finally
         {

@@ -60,6 +60,7 @@ internal static class MutantSuite
             "repeated entries replace what stood there, and cut off what stood behind"
         ),
         new("serve-after-disk-error", "disk-error", "a disk error is passed over"),
+        new("serve-while-stalled", "hung-disk,hung-sync", "a node whose disk hangs keeps its clients"),
         new("apply-with-local-clock", "clock", "entries are applied at the time of the node's own clock"),
         new(
             "stamp-without-asking",
