@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
@@ -102,6 +103,9 @@ public sealed record Condition(
     /// For <see cref="ConditionSubject.ColumnOr"/>, the JSON text that a missing member counts as; otherwise empty.
     /// </summary>
     public ReadOnlyMemory<byte> Missing { get; init; }
+
+    /// <summary>For a column, the stored values that count as missing, because reads hide them.</summary>
+    public ValueKinds Hides { get; init; }
 
     /// <summary>Compares one of the row's numbers.</summary>
     public static Condition OnNumber(

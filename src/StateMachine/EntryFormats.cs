@@ -175,6 +175,23 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.Rewrite.TtlMs"/>.</summary>
     public const byte OfTouchedRows = 7;
 
+    /// <summary>The oldest format that saves the remaining times of leases.</summary>
+    public const byte OfLeaseCheckpoints = 8;
+
+    /// <summary>The oldest format whose readers know that a table was ensured, and how its columns went.</summary>
+    public const byte OfEnsuredTables = 8;
+
+    /// <summary>
+    /// The oldest format whose conditions, patches and additions work on all values as reads show them.
+    /// </summary>
+    public const byte OfShownValues = 8;
+
+    /// <summary>The oldest format in which the violation of a unique index names its operation.</summary>
+    public const byte OfNamedViolations = 8;
+
+    /// <summary>The oldest format whose readers accept a plain date in a subscription's filter.</summary>
+    public const byte OfDateFilters = 8;
+
     /// <summary>The oldest format whose readers know a table's default <c>ttl</c>.</summary>
     public const byte OfDefaultTtl = 5;
 

@@ -123,6 +123,9 @@ internal interface IRowChanges
     /// <summary>The newest timelines, oldest first. Setting the same list again writes nothing.</summary>
     ImmutableArray<Timeline> Timelines { get; set; }
 
+    /// <summary>The last saved reading of the leases' clock.</summary>
+    LeaseClock LeaseClock { get; set; }
+
     /// <summary>Replaces a record of a subscription, or adds a delta; null removes the record.</summary>
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);
 

@@ -16,10 +16,12 @@ public readonly struct Writable
     public bool BoundedPatches => _version >= EntryFormats.OfBoundedPatches;
     public bool Branches => _version >= EntryFormats.OfBranches;
     public bool DeviceQuotas => _version >= EntryFormats.OfDeviceQuotas;
+    public bool EnsuredTables => _version >= EntryFormats.OfEnsuredTables;
     public bool FullDisks => _version >= EntryFormats.OfFullDisks;
     public bool HiddenSummands => _version >= EntryFormats.OfHiddenSummands;
     public bool IdOffset => _version >= EntryFormats.OfIdOffset;
     public bool Leaderless => _version >= EntryFormats.OfLeaderless;
+    public bool LeaseCheckpoints => _version >= EntryFormats.OfLeaseCheckpoints;
     public bool LeaseCreators => _version >= EntryFormats.OfLeaseCreators;
     public bool MovedExpiry => _version >= EntryFormats.OfMovedExpiry;
     public bool NewBackupParts => _version >= EntryFormats.OfNewBackupParts;
@@ -27,6 +29,7 @@ public readonly struct Writable
     public bool PatchedDefaults => _version >= EntryFormats.OfPatchedDefaults;
     public bool Placement => _version >= EntryFormats.OfPlacement;
     public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
+    public bool ShownValues => _version >= EntryFormats.OfShownValues;
     public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;
     public bool SubscriptionInfo => _version >= EntryFormats.OfSubscriptionInfo;
 

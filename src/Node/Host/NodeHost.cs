@@ -149,7 +149,7 @@ internal sealed partial class NodeHost(
         var store = storage.Rows;
         try
         {
-            await using var leases = new LeaseService(consensus, store, time);
+            await using var leases = new LeaseService(consensus, store, time) { Epoch = folder.Identity.Epoch };
             store.LeaseListener = leases;
 
             // When the cluster's time jumps forward, the timers for rows with a fixed deadline must be set again.

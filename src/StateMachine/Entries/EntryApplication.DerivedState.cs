@@ -140,6 +140,11 @@ internal sealed partial class EntryApplication
             case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
                 // The lease's row was created, removed, or both. A lease of shared rows is renewed by doing both.
                 RecordLeaseEvents(row);
+                if (row.Before.Exists)
+                {
+                    LeaseCheckpoint.Forget(_rows, row.Id.Key);
+                }
+
                 break;
         }
     }

@@ -26,7 +26,7 @@ internal sealed partial class EntryApplication
             // effect of entries that are already in the log.
             if (FindViolation(position, overlay) is { } violation)
             {
-                return violation;
+                return NameViolation(violation, overlay, clearing.First, inElse: true);
             }
 
             Commit(ref position, overlay);

@@ -23,9 +23,32 @@ internal sealed partial class EntryApplication
 
     // Returns a failure if two rows would have the same values in a unique index; otherwise null.
     private Outcome.Failed? FindViolation(in AppliedPosition position, Overlay overlay) =>
-        _indexed.Any && UniqueCheck.Of(overlay, _indexed) is { } index
+        _indexed.Any && UniqueCheck.Of(overlay, _indexed) is var (index, _)
             ? new Outcome.Failed(position.Revision, FailureKind.UniqueViolation, Operation: -1, index.Name)
             : null;
+
+    // Adds to the violation of a unique index the last operation that wrote the offending row. Outcomes are stored, so
+    // an entry that an older node may apply too gets none.
+    private Outcome.Failed NameViolation(Outcome.Failed failed, Overlay overlay, Transaction transaction, bool inElse)
+    {
+        if (failed.Kind != FailureKind.UniqueViolation || _entryFormat < EntryFormats.OfNamedViolations)
+        {
+            return failed;
+        }
+
+        var row = UniqueCheck.Of(overlay, _indexed)!.Value.Row;
+        var table = Names.Of(row.Table);
+        List<Operation> branch = [.. inElse ? transaction.Else : transaction.Then];
+        var at = branch.FindLastIndex(operation => operation.Touches().Any(WritesRow));
+
+        // A put has no key if the cluster generates it.
+        at =
+            at >= 0 ? at : branch.FindIndex(each => each is Operation.Put { Key.IsEmpty: true } && each.Table == table);
+        return failed with { Operation = at, InElse = inElse };
+
+        bool WritesRow(TouchedKeys keys) =>
+            keys is { Writes: true, End: null } && keys.Table == table && keys.Start.Span.SequenceEqual(row.Key);
+    }
 
     /// <summary>
     /// Returns a failure if the transaction's changes would exceed a table's quota; otherwise null. A table without a

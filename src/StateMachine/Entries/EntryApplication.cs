@@ -34,6 +34,7 @@ internal sealed partial class EntryApplication
     /// ran ahead.
     /// </summary>
     private long _leaderTime;
+    private byte _entryFormat;
 
     public EntryApplication(IRowChanges rows, IOutcomeRecords stored)
     {
@@ -71,6 +72,7 @@ internal sealed partial class EntryApplication
         var reader = EntryReader.InPlace(entry);
         position = position with { Time = Math.Max(before.Time, reader.Header.Time) };
         _leaderTime = reader.Header.Time;
+        _entryFormat = reader.Header.Format;
 #if CHAOS
         if (Mutant.Is(Mutant.ApplyWithLocalClock))
         {
@@ -264,7 +266,7 @@ internal sealed partial class EntryApplication
         _rows.Expect(transaction);
 
         // A few special transactions set a note: a small replicated value that is stored outside the rows.
-        Notes.ApplyIfNote(_rows, transaction);
+        Notes.ApplyIfNote(_rows, transaction, position.Term);
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared, _indexed);
         if (outcome is not Outcome.Transacted transacted)
@@ -274,7 +276,7 @@ internal sealed partial class EntryApplication
 
         if (FindRejection(position, overlay) is { } rejected)
         {
-            return rejected;
+            return NameViolation(rejected, overlay, transaction, inElse: !transacted.Succeeded);
         }
 
         Commit(ref position, overlay);

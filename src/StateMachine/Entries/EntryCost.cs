@@ -225,7 +225,10 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             Operation.Append append => [(append.Table, append.Key, append.Value.Length)],
             // Missing has the values of columns that the row may lack, which the patch writes too.
             Operation.Patch patch => [(patch.Table, patch.Key, patch.Value.Length + patch.Missing.Length)],
-            Operation.Add add => [(add.Table, add.Key, (add.Column?.Length ?? 0) + add.Amount.Length)],
+            Operation.Add add =>
+            [
+                (add.Table, add.Key, (add.Column?.Length ?? 0) + add.Amount.Length + add.NewRow.Length),
+            ],
             Operation.Rewrite rewrite => [(rewrite.Table, rewrite.Key, rewrite.Value?.Length ?? 0)],
             // MergeRow has its key only inside its record. Touches() extracts it.
             Operation.MergeRow merge => [(merge.Table, merge.Touches()[0].Start, merge.Record.Length)],

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine;
 
@@ -12,6 +13,8 @@ namespace RaftCluster.StateMachine;
 /// offset-keys    that keys which are generated from revisions get that offset too
 /// skipped-to     the revision to which a restore has jumped
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
+/// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
+/// lease:ID       the deadline of a lease on that clock
 /// </code>
 /// </summary>
 /// <remarks>
@@ -45,6 +48,8 @@ public static class Notes
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
     private static ReadOnlySpan<byte> IdOffsetKeyPrefix => "id-offset\0"u8;
 
+    private static ReadOnlySpan<byte> CheckpointKeyPrefix => "lease-clock\0"u8;
+
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
     /// <summary>Whether etcd's clients have used this cluster.</summary>
@@ -77,6 +82,13 @@ public static class Notes
             Transaction.Of(new Operation.Get(Table, OffsetKeys.ToArray()))
         );
 
+    /// <summary>Encodes the transaction that saves a checkpoint.</summary>
+    public static byte[] Encode(LeaseCheckpoint checkpoint) =>
+        EntryCodec.EncodeTransactionWithFormat(
+            EntryFormats.OfLeaseCheckpoints,
+            Transaction.Of(new Operation.Get(Table, (byte[])[.. CheckpointKeyPrefix, .. checkpoint.Encode()]))
+        );
+
     /// <summary>The highest key that a table with <c>"key":"revision"</c> may have generated so far.</summary>
     public static long LastGeneratedKeyOf(IRowReader rows) =>
         rows.Position.Revision + (rows.ReadNote(OffsetKeys).Length > 0 ? IdOffsetOf(rows) : 0);
@@ -103,7 +115,7 @@ public static class Notes
     }
 
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
-    internal static void ApplyIfNote(IRowChanges rows, Transaction transaction)
+    internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, long term)
     {
         if (transaction.Then is not [Operation.Get { Table: Table, Key: var name }])
         {
@@ -121,6 +133,10 @@ public static class Notes
         else if (name.Span.SequenceEqual(OffsetKeys))
         {
             rows.OffsetsKeys = true;
+        }
+        else if (name.Span.StartsWith(CheckpointKeyPrefix))
+        {
+            LeaseCheckpoint.Apply(rows, name.Span[CheckpointKeyPrefix.Length..], term);
         }
         else if (name.Length == IdOffsetKeyPrefix.Length + sizeof(long) && name.Span.StartsWith(IdOffsetKeyPrefix))
         {

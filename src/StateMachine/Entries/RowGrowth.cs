@@ -45,7 +45,7 @@ public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, 
             Operation.Add add => new(
                 add.Table,
                 add.Key,
-                (add.Column?.Length ?? 0) + WrittenOutLength(add.Amount.Span),
+                (add.Column?.Length ?? 0) + WrittenOutLength(add.Amount.Span) + add.NewRow.Length,
                 Replaces: false
             ),
             // MergeRow has its key only inside its record. Touches() extracts it.

@@ -187,7 +187,7 @@ public sealed class TransactionWork(IRowReader rows)
             Operation.Range range => CountRangeRead(range),
             Operation.DeleteRange delete => CountRangeDelete(delete),
             Operation.Patch patch => CountRewrite(patch.Table, patch.Key, isParsed: true, growth: patch.Value.Length),
-            Operation.Add add => CountRewrite(add.Table, add.Key, isParsed: true, growth: 0),
+            Operation.Add add => CountRewrite(add.Table, add.Key, isParsed: true, growth: add.NewRow.Length),
             Operation.Append append => CountRewrite(
                 append.Table,
                 append.Key,

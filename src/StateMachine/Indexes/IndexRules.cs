@@ -56,6 +56,21 @@ public static class IndexRules
         return null;
     }
 
+    /// <summary>The index as it is once it shows the nulls that a new definition of its table allows.</summary>
+    public static TableIndex Widen(ReadOnlyMemory<byte> definition, TableIndex index)
+    {
+        using var json = JsonDocument.Parse(definition);
+        var columns = index.Columns.Select(column =>
+            IndexColumn.Find(json.RootElement, column.Name) is { ShowsNull: true }
+                ? column with
+                {
+                    ShowsNull = true,
+                }
+                : column
+        );
+        return index with { Columns = [.. columns] };
+    }
+
     /// <summary>Checks that an index's existing entries stay valid under a new definition of its table.</summary>
     public static string? CheckChange(ReadOnlyMemory<byte> definition, TableIndex index)
     {

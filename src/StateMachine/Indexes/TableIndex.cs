@@ -66,6 +66,12 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     public static ImmutableArray<TableIndex> Of(IRowReader rows, string table, long revision) =>
         rows.Get(SystemTables.Indexes, Encoding.UTF8.GetBytes(table), revision) is { } row ? Read(row.Value.Span) : [];
 
+    /// <summary>The current indexes of all tables.</summary>
+    public static IEnumerable<(string Table, TableIndex Index)> All(IRowReader rows) =>
+        from row in rows.Range(SystemTables.Indexes, KeyRange.All, rows.Position.Revision)
+        from index in Read(row.Value.Span)
+        select (Encoding.UTF8.GetString(row.Key.Span), index);
+
     /// <summary>How many entries a row of a table has now, and their bytes on average.</summary>
     public static TableSize EntriesPerRow(IRowReader rows, string table) =>
         Of(rows, table, rows.Position.Revision)

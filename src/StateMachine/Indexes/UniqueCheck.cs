@@ -18,8 +18,8 @@ internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
     // so that they compare by value.
     private readonly Dictionary<(long Index, string Entry), ReadOnlyMemory<byte>> _claims = [];
 
-    /// <summary>Checks all changes of a transaction, and returns the violated index or null.</summary>
-    public static TableIndex? Of(Overlay rows, IndexedTables indexed)
+    /// <summary>Checks all changes of a transaction, and returns the first violation or null.</summary>
+    public static (TableIndex Index, RowId Row)? Of(Overlay rows, IndexedTables indexed)
     {
         UniqueCheck? check = null;
         foreach (var row in rows.Changes)
@@ -29,7 +29,7 @@ internal sealed class UniqueCheck(Overlay rows, IndexedTables indexed)
                 check ??= new UniqueCheck(rows, indexed);
                 if (check.Claim([new(Names.Of(row.Id.Table), row.Id.Key, row.Value)], out _) is { } violated)
                 {
-                    return violated;
+                    return (violated, row.Id);
                 }
             }
         }

@@ -19,16 +19,20 @@ public static class MergePatch
     /// <param name="missing">
     /// A JSON object with the values to assume for members that the target lacks, before it is patched; empty for none.
     /// </param>
+    /// <param name="hides">
+    /// For each of those members, the target's <see cref="ValueKinds"/> that count as missing.
+    /// </param>
     public static byte[] Apply(
         JsonElement target,
         JsonElement patch,
         bool keepNulls,
-        ReadOnlyMemory<byte> missing = default
+        ReadOnlyMemory<byte> missing = default,
+        ReadOnlySpan<byte> hides = default
     )
     {
         using var assumed = missing.IsEmpty ? null : UserJson.TryParse(missing);
         var json = new ArrayBufferWriter<byte>();
-        Write(json, Members(target, patch, assumed?.RootElement ?? default), keepNulls);
+        Write(json, Members(target, patch, assumed?.RootElement ?? default, hides), keepNulls);
         return json.WrittenSpan.ToArray();
     }
 
@@ -54,7 +58,7 @@ public static class MergePatch
                     json.Write(JsonMarshal.GetRawUtf8Value(member.Property.Value));
                     break;
                 case JsonValueKind.Object:
-                    Write(json, Members(member.Target, member.Patch, missing: default), keepNulls: false);
+                    Write(json, Members(member.Target, member.Patch, missing: default, hides: []), keepNulls: false);
                     break;
                 default:
                     json.Write(JsonMarshal.GetRawUtf8Value(member.Patch));
@@ -69,7 +73,12 @@ public static class MergePatch
     /// Lists each member once, with its values in the target and in the patch. The target's members come first, then
     /// the assumed ones, and then those that the patch adds.
     /// </summary>
-    private static List<Member> Members(JsonElement target, JsonElement patch, JsonElement missing)
+    private static List<Member> Members(
+        JsonElement target,
+        JsonElement patch,
+        JsonElement missing,
+        ReadOnlySpan<byte> hides
+    )
     {
         var members = new List<Member>();
         var indexByName = new Dictionary<string, int>(StringComparer.Ordinal);
@@ -83,11 +92,14 @@ public static class MergePatch
 
         if (missing.ValueKind == JsonValueKind.Object)
         {
-            foreach (
-                var property in missing.EnumerateObject().Where(property => !indexByName.ContainsKey(property.Name))
-            )
+            foreach (var (at, property) in missing.EnumerateObject().Index())
             {
-                SlotFor(property) = new Member(property, property.Value, Patch: default);
+                ref var member = ref SlotFor(property);
+                var hidden = at < hides.Length ? (ValueKinds)hides[at] : ValueKinds.None;
+                if (member.Target.ValueKind == JsonValueKind.Undefined || hidden.Includes(member.Target))
+                {
+                    member = new Member(property, property.Value, Patch: default);
+                }
             }
         }
 

@@ -68,10 +68,6 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         view.Range(SystemTables.Leases, KeyRange.All, view.Position.Revision)
             .Select(row => (IdOf(row.Key.Span), row.Created, Read(row.Value.Span)));
 
-    /// <summary>The TTLs of all leases of a view.</summary>
-    public static List<(long Id, long Created, TimeSpan Term)> AllTtls(IRowReader view) =>
-        [.. All(view).Select(static lease => (lease.Id, lease.Created, TimeSpan.FromMilliseconds(lease.Lease.TtlMs)))];
-
     /// <summary>Reads a lease's row.</summary>
     /// <exception cref="ExpectationException">It is not one that <see cref="ToJson"/> wrote.</exception>
     public static LeaseRecord Read(ReadOnlySpan<byte> json)

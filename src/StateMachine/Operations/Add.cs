@@ -19,6 +19,9 @@ public enum HiddenValues
 
     /// <summary>All but numbers. This is for a column that shows a fixed value in older rows instead of null.</summary>
     OtherTypesAndNull = 2,
+
+    /// <summary>Only null. This is for such a column of any type.</summary>
+    Null = 3,
 }
 
 public abstract partial record Operation
@@ -55,7 +58,8 @@ public abstract partial record Operation
         private const int HasMissingFlag = 4;
         private const int HidesShift = 3;
         private const int HasTtlFlag = 32;
-        private const int FlagCount = 6;
+        private const int HasNewRowFlag = 64;
+        private const int FlagCount = 7;
 
         private static readonly byte[] EmptyObject = "{}"u8.ToArray();
 
@@ -65,6 +69,9 @@ public abstract partial record Operation
         /// <summary>The TTL of a row that it creates, as in <see cref="LeaseChoice"/>; 0 for none.</summary>
         public long TtlMs { get; init; }
 
+        /// <summary>The JSON object from which a row that it creates starts; empty for one without members.</summary>
+        public ReadOnlyMemory<byte> NewRow { get; init; }
+
         internal override OperationKind Kind => OperationKind.Add;
 
         internal override string Label => "add";
@@ -73,6 +80,7 @@ public abstract partial record Operation
         internal override byte Format =>
             this switch
             {
+                { NewRow.IsEmpty: false } or { Hides: HiddenValues.Null } => EntryFormats.OfShownValues,
                 { TtlMs: > 0 } => EntryFormats.OfExpiringCounters,
                 { Hides: not HiddenValues.None } => EntryFormats.OfHiddenSummands,
                 _ => FormatOf(Key),
@@ -86,8 +94,7 @@ public abstract partial record Operation
         internal static Add Read(scoped ref SpanReader reader)
         {
             var flags = reader.ReadFlags(FlagCount);
-            var hides = (HiddenValues)((flags & ~HasTtlFlag) >> HidesShift);
-            reader.Require(hides <= HiddenValues.OtherTypesAndNull, "flags are unknown");
+            var hides = (HiddenValues)((flags & ~(HasTtlFlag | HasNewRowFlag)) >> HidesShift);
             return new Add(
                 reader.ReadTable(),
                 reader.ReadKey(),
@@ -101,6 +108,7 @@ public abstract partial record Operation
             {
                 Hides = hides,
                 TtlMs = (flags & HasTtlFlag) == 0 ? 0 : reader.I64("lease time"),
+                NewRow = (flags & HasNewRowFlag) == 0 ? default : reader.LongBytes("new row"),
             };
         }
 
@@ -110,7 +118,8 @@ public abstract partial record Operation
                 (Column is null ? 0 : HasColumnFlag)
                 | (MustExist ? MustExistFlag : 0)
                 | (Missing.IsEmpty ? 0 : HasMissingFlag)
-                | (TtlMs > 0 ? HasTtlFlag : 0);
+                | (TtlMs > 0 ? HasTtlFlag : 0)
+                | (NewRow.IsEmpty ? 0 : HasNewRowFlag);
             writer.U8((byte)(flags | ((int)Hides << HidesShift)));
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
@@ -128,6 +137,11 @@ public abstract partial record Operation
             if (TtlMs > 0)
             {
                 writer.I64(TtlMs);
+            }
+
+            if (!NewRow.IsEmpty)
+            {
+                writer.LongBytes(NewRow.Span);
             }
         }
 
@@ -206,10 +220,9 @@ public abstract partial record Operation
             patch.Write(":"u8);
             patch.Write(sum);
             patch.Write("}"u8);
-            // A missing row is patched as if it were an empty object.
             row ??= new Row(
                 Key,
-                EmptyObject,
+                NewRow.IsEmpty ? EmptyObject : NewRow,
                 SystemTables.ContentType,
                 Revision: 0,
                 Created: 0,
@@ -237,8 +250,8 @@ public abstract partial record Operation
             kind switch
             {
                 JsonValueKind.Number => false,
-                JsonValueKind.Null => Hides == HiddenValues.OtherTypesAndNull,
-                _ => Hides != HiddenValues.None,
+                JsonValueKind.Null => Hides is HiddenValues.OtherTypesAndNull or HiddenValues.Null,
+                _ => Hides is HiddenValues.OtherTypes or HiddenValues.OtherTypesAndNull,
             };
 
         /// <summary>

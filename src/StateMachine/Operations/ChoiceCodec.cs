@@ -12,6 +12,9 @@ internal static class ChoiceCodec
     // Set in the byte of a condition's subject if the condition tests a range of keys, whose end then follows the key.
     private const byte RangeFlag = 0x80;
 
+    // Set there if the kinds of hidden values precede the operand.
+    private const byte HidesFlag = 0x40;
+
     public static void Write(
         ByteWriter writer,
         ImmutableArray<Condition> conditions,
@@ -106,7 +109,8 @@ internal static class ChoiceCodec
             condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual,
             "a condition's comparison is known"
         );
-        writer.U8((byte)((byte)condition.Subject | (condition.End is null ? 0 : RangeFlag)));
+        var flags = (condition.End is null ? 0 : RangeFlag) | (condition.Hides == ValueKinds.None ? 0 : HidesFlag);
+        writer.U8((byte)((byte)condition.Subject | flags));
         writer.U8((byte)condition.Comparison);
         writer.WriteTable(condition.Table);
         writer.WriteKey(condition.Key.Span);
@@ -114,6 +118,11 @@ internal static class ChoiceCodec
         {
             // An empty end means that the range has no upper bound.
             writer.WriteKey(end.Span, minLength: 0);
+        }
+
+        if (condition.Hides != ValueKinds.None)
+        {
+            writer.U8((byte)condition.Hides);
         }
 
         WriteOperand(writer, condition);
@@ -173,16 +182,11 @@ internal static class ChoiceCodec
         reader.Require(comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "comparison is unknown");
         var table = reader.ReadTable();
         var key = reader.ReadKey();
-        if ((kind & RangeFlag) == 0)
-        {
-            return ReadOperand(ref reader, (ConditionSubject)kind, comparison, table, key);
-        }
-
-        var end = reader.ReadKey(minLength: 0);
-        return ReadOperand(ref reader, (ConditionSubject)(kind & ~RangeFlag), comparison, table, key) with
-        {
-            End = end,
-        };
+        var end = (kind & RangeFlag) == 0 ? (ReadOnlyMemory<byte>?)null : reader.ReadKey(minLength: 0);
+        var hides = (kind & HidesFlag) == 0 ? ValueKinds.None : (ValueKinds)reader.U8("hidden values");
+        var subject = (ConditionSubject)(kind & ~(RangeFlag | HidesFlag));
+        var condition = ReadOperand(ref reader, subject, comparison, table, key);
+        return (byte)subject == kind ? condition : condition with { End = end, Hides = hides };
     }
 
     private static Condition ReadOperand(

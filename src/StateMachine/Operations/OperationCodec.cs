@@ -38,6 +38,7 @@ internal enum OperationKind : byte
     ForgetDevice = 131,
     DefineIndex = 150,
     StepIndex = 151,
+    WidenIndexes = 152,
 }
 
 /// <summary>
@@ -86,6 +87,7 @@ internal static class OperationCodec
             OperationKind.TrimLease => Operation.TrimLease.Read(ref reader),
             OperationKind.DefineIndex => Operation.DefineIndex.Read(ref reader),
             OperationKind.StepIndex => Operation.StepIndex.Read(ref reader),
+            OperationKind.WidenIndexes => new Operation.WidenIndexes(reader.ReadTable()),
             _ => Unknown(ref reader),
         };
 

@@ -29,13 +29,19 @@ public abstract partial record Operation
         private const int KeepNullsFlag = 2;
         private const int HasMissingFlag = 4;
         private const int HasMaxItemsFlag = 8;
-        private const int FlagCount = 4;
+        private const int HasHidesFlag = 16;
+        private const int FlagCount = 5;
 
         /// <summary>
         /// A JSON object with the values that readers see in columns which were added after the row was written; may be
         /// empty.
         /// </summary>
         public ReadOnlyMemory<byte> Missing { get; init; }
+
+        /// <summary>
+        /// For each member of <see cref="Missing"/>, the <see cref="ValueKinds"/> that reads hide; may be empty.
+        /// </summary>
+        public ReadOnlyMemory<byte> Hides { get; init; }
 
         /// <summary>
         /// The limit on the items (<see cref="MergedItems"/>) of a merged row of a shared table, each of which needs
@@ -54,6 +60,7 @@ public abstract partial record Operation
         internal override byte Format =>
             this switch
             {
+                { Hides.IsEmpty: false } => EntryFormats.OfShownValues,
                 { MaxItems: > 0 } => EntryFormats.OfBoundedPatches,
                 { Missing.IsEmpty: false } => EntryFormats.OfPatchedDefaults,
                 _ => FormatOf(Key),
@@ -76,19 +83,25 @@ public abstract partial record Operation
             )
             {
                 Missing = (flags & HasMissingFlag) == 0 ? default : reader.LongBytes("missing members"),
+                Hides = (flags & HasHidesFlag) == 0 ? default : reader.LongBytes("hidden values"),
                 MaxItems = (flags & HasMaxItemsFlag) == 0 ? 0 : reader.I64("maximum of items"),
             };
         }
 
         internal override void Write(ByteWriter writer)
         {
-            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty, MaxItems > 0);
+            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty, MaxItems > 0, !Hides.IsEmpty);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             writer.LongBytes(Value.Span);
             if (!Missing.IsEmpty)
             {
                 writer.LongBytes(Missing.Span);
+            }
+
+            if (!Hides.IsEmpty)
+            {
+                writer.LongBytes(Hides.Span);
             }
 
             if (MaxItems > 0)
@@ -104,7 +117,7 @@ public abstract partial record Operation
                 return new OperationResult.Patched(Found: false, Version: 0);
             }
 
-            if (Merge(context.Rows, Table, row, Value, KeepNulls, Missing) is not { } version)
+            if (Merge(context.Rows, Table, row, Value, KeepNulls, Missing, Hides.Span) is not { } version)
             {
                 // Merge has failed the transaction.
                 return null;
@@ -123,7 +136,8 @@ public abstract partial record Operation
             Row row,
             ReadOnlyMemory<byte> patchJson,
             bool keepNulls,
-            ReadOnlyMemory<byte> missing = default
+            ReadOnlyMemory<byte> missing = default,
+            ReadOnlySpan<byte> hides = default
         )
         {
             using var target = UserJson.TryParse(row.Value);
@@ -142,7 +156,7 @@ public abstract partial record Operation
                 return null;
             }
 
-            var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing);
+            var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing, hides);
             if (merged.Length > Transaction.MaximumComputedValueLength)
             {
                 rows.Fail(FailureKind.OutOfRange, "the row's value would be longer than 4 MiB");

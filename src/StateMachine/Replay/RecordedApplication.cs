@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.StateMachine.Replay;
@@ -97,6 +98,10 @@ internal sealed class RecordedApplication(IRowChanges rows)
         }
 
         UpdateLeaseLists(row, leasesBefore, after: []);
+        if ("$leases"u8.SequenceEqual(row.Table))
+        {
+            LeaseCheckpoint.Forget(rows, row.Key);
+        }
     }
 
     /// <summary>Replays the removal of a whole range of rows, which was recorded as a single change.</summary>

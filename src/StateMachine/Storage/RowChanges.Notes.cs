@@ -9,9 +9,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowChanges
 {
-    // Caches of three notes. Each is null, or default, until its note is first read or set.
+    // Caches of notes. Each is null, or default, until its note is first read or set.
     private long? _idOffset;
     private bool? _offsetsKeys;
+    private LeaseClock? _leaseClock;
     private ImmutableArray<Timeline> _timelines;
 
     /// <summary>Whether keys that are generated from revisions get <see cref="IdOffset"/> too.</summary>
@@ -82,7 +83,35 @@ internal sealed partial class RowChanges
         }
     }
 
+    public LeaseClock LeaseClock
+    {
+        get
+        {
+            if (_leaseClock is null)
+            {
+                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. LeaseClock.Note]);
+                _leaseClock = note.Found ? LeaseClock.Decode(note.Bytes) : default;
+            }
+
+            return _leaseClock.Value;
+        }
+        set
+        {
+            WriteNote(LeaseClock.Note, value.Encode());
+            _leaseClock = value;
+        }
+    }
+
     /// <summary>Adds a note to the entry's batch. An empty value clears it.</summary>
-    public void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
-        batch.Put(Family.Meta, [.. MetaRecords.NotePrefix, .. name], value);
+    public void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        if (value.IsEmpty)
+        {
+            batch.Delete(Family.Meta, [.. MetaRecords.NotePrefix, .. name]);
+        }
+        else
+        {
+            batch.Put(Family.Meta, [.. MetaRecords.NotePrefix, .. name], value);
+        }
+    }
 }

@@ -149,7 +149,7 @@ internal static class ConditionEvaluation
         var column = default(JsonElement);
         if (
             found?.RootElement.ValueKind == JsonValueKind.Object
-            && !found.RootElement.TryGetProperty(condition.Column!, out column)
+            && (!found.RootElement.TryGetProperty(condition.Column!, out column) || condition.Hides.Includes(column))
         )
         {
             column = missing?.RootElement ?? default;

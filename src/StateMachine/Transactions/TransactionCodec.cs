@@ -41,9 +41,10 @@ internal static class TransactionCodec
             // 3.
             format = condition switch
             {
+                { Hides: not Json.ValueKinds.None } => EntryFormats.OfShownValues,
                 { Subject: ConditionSubject.Lease }
                 or { End: not null }
-                or { Key.Length: > FieldLimits.MaximumKeyLength } => EntryFormats.OfChoices,
+                or { Key.Length: > FieldLimits.MaximumKeyLength } => Math.Max(format, EntryFormats.OfChoices),
                 { Subject: ConditionSubject.Amount } => Math.Max(format, EntryFormats.OfAmounts),
                 _ => format,
             };

@@ -85,8 +85,6 @@ internal static class LeaseListing
     {
         var id = LeaseRecord.IdOf(row.Key.Span);
         var lease = LeaseRecord.Read(row.Value.Span);
-        // A lease whose timer has not started yet is about to get its full TTL.
-        var remaining = node.Leases.Peek(id) is { } left ? (long)left.TotalMilliseconds : lease.TtlMs;
-        return new ListedLease(id, lease.TtlMs, remaining, lease.Owner);
+        return new ListedLease(id, lease.TtlMs, node.Leases.RemainingMs(id, lease.TtlMs), lease.Owner);
     }
 }

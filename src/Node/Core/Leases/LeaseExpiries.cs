@@ -36,7 +36,7 @@ internal readonly record struct DueLease(long Id, long Created)
 /// failed and it is put back. <c>created</c>, the revision that created a lease, tells apart leases with the same id.
 /// </para>
 /// </remarks>
-internal sealed class LeaseExpiries
+internal sealed partial class LeaseExpiries
 {
     /// <summary>
     /// How many stale items, of leases that ended early, the heap may have beyond twice the number of leases.
@@ -68,6 +68,7 @@ internal sealed class LeaseExpiries
                 ExpiresAt = now + ttl,
             };
             _due.Enqueue(id, now + ttl);
+            _unsaved.Add(id);
         }
     }
 
@@ -86,6 +87,7 @@ internal sealed class LeaseExpiries
         else if (known.Created < created)
         {
             known.Created = created;
+            _unsaved.Add(id);
             known.ExpiresAt = Later(known.ExpiresAt, expiresAt);
             if (known.IsEnding)
             {
@@ -118,6 +120,8 @@ internal sealed class LeaseExpiries
         }
 
         _leases.Remove(id);
+        _unsaved.Remove(id);
+        _withdrawing.Remove(id);
         if (_due.Count > (2 * _leases.Count) + MaxStaleItems)
         {
             // Rebuild the heap, because leases that end early would otherwise fill it until their expiry times.
@@ -140,13 +144,13 @@ internal sealed class LeaseExpiries
 
         // Its item in the heap is now too early, and is moved when it reaches the top.
         lease.ExpiresAt = Later(lease.ExpiresAt, from + lease.Ttl);
-        lease.WasKeptAlive = true;
+        MarkKeptAlive(id, lease);
         return true;
     }
 
     /// <summary>
-    /// Moves a lease's expiry earlier, unless it was kept alive since it was added. A new leader first gives every
-    /// lease its full TTL, and then shortens those of shared rows to their replicated deadlines.
+    /// Moves a lease's expiry earlier, unless it was kept alive since it was added. A new leader shortens the leases
+    /// of shared rows to their replicated deadlines.
     /// </summary>
     public void Shorten(long id, long created, TimeSpan expiresAt)
     {
@@ -159,6 +163,7 @@ internal sealed class LeaseExpiries
         {
             lease.ExpiresAt = expiresAt;
             _due.Enqueue(id, expiresAt);
+            _unsaved.Add(id);
         }
     }
 
@@ -175,7 +180,7 @@ internal sealed class LeaseExpiries
         }
 
         lease.Holds++;
-        lease.WasKeptAlive = true;
+        MarkKeptAlive(id, lease);
         return true;
     }
 
@@ -281,5 +286,8 @@ internal sealed class LeaseExpiries
 
         // Whether this leader has seen a keep-alive or a request's hold for it.
         public bool WasKeptAlive { get; set; }
+
+        // Whether the log has a deadline for it, or may still get one.
+        public bool MayBeSaved { get; set; }
     }
 }

@@ -3,11 +3,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <content>
-/// The leases of rows in shared tables. An ordinary lease has only a TTL, which each new leader starts again. A shared
-/// row also has a deadline: the time of day at which it expires, which is replicated with the row. A new leader
-/// shortens the lease to that deadline, or every change of leader would extend the row's life. For example, a row with
-/// a TTL of one hour has ten minutes left when the leader changes. The new leader first loads its lease with a full
-/// hour, and then shortens it to ten minutes.
+/// The leases of rows in shared tables. Such a row also has a deadline as a time of day, which is replicated with the
+/// row. A new leader shortens the lease to that deadline, so that the time without a leader counts too, and all sites
+/// expire the row alike.
 /// </content>
 public sealed partial class LeaseService
 {
@@ -73,33 +71,31 @@ public sealed partial class LeaseService
         while (true)
         {
             _ = await tenure.Recounts.Reader.ReadAsync(tenure.Cancellation);
-            await ApplyDeadlinesAsync(tenure);
+            ApplyDeadlines(tenure, isNewLeader: false);
         }
     }
 
     /// <summary>
-    /// Shortens the leases of shared rows from a full TTL to their deadlines, but not below the grace period. Finding
+    /// Shortens the leases of shared rows to their deadlines, but not below the grace period. Finding
     /// the deadlines reads the versions of each row, which is slow. So this runs after the leases are loaded, while
     /// requests are already served.
     /// </summary>
-    private async Task ApplyDeadlinesAsync(Tenure tenure)
+    private void ApplyDeadlines(Tenure tenure, bool isNewLeader)
     {
-        // First wait until this node has applied all committed entries. Otherwise it could read a deadline that a
-        // keep-alive under the former leader has since extended, or miss rows that a restart has yet to replay. The
-        // wait returns this same tenure only if it has succeeded and the tenure was still current.
-        if (await WaitForReadIndexAsync(tenure.Cancellation) != tenure)
-        {
-            return;
-        }
-
         using var view = _store.Read();
         foreach (
             var (id, created, deadline) in ExpiryLeases.WithReplicatedDeadline(view).TakeWhile(_ => !tenure.HasEnded)
         )
         {
             var left = TimeSpan.FromMicroseconds(deadline) - (_consensus.Clock.GetUtcNow() - DateTimeOffset.UnixEpoch);
+            var saved = isNewLeader ? SavedDeadline(tenure, view, id) : null;
             lock (_gate)
             {
+                if (saved is not null)
+                {
+                    tenure.Expiries.Inherit(id, created, saved, _grace, Now);
+                }
+
                 tenure.Expiries.Shorten(id, created, Now + (left > _grace ? left : _grace));
                 ScheduleTimer();
             }

@@ -1,3 +1,6 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+
 namespace RaftCluster.Node.Core.Leases;
 
 /// <content>
@@ -16,7 +19,7 @@ public sealed partial class LeaseService
         lock (_gate)
         {
             var now = Now;
-            if (_tenure?.Expiries.Find(id, now) is not { } lease)
+            if (_tenure is not { Loaded.IsCompleted: true } tenure || tenure.Expiries.Find(id, now) is not { } lease)
             {
                 return null;
             }
@@ -24,5 +27,17 @@ public sealed partial class LeaseService
             // A lease is ending if it has expired, and its removal is proposed but not applied yet.
             return lease.IsEnding || lease.Ends < now ? TimeSpan.Zero : lease.Ends - now;
         }
+    }
+
+    /// <summary>The milliseconds that a lease has left, also if this leader has yet to load it.</summary>
+    public long RemainingMs(long id, long ttlMs)
+    {
+        if (Peek(id) is { } left)
+        {
+            return (long)left.TotalMilliseconds;
+        }
+
+        using var view = _store.Read();
+        return Math.Clamp((LeaseCheckpoint.DeadlineOf(view, id, Epoch) - LeaseClock.Of(view).Ms) ?? ttlMs, 0, ttlMs);
     }
 }

@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
 /// Tracks the expiry of leases on the leader, and proposes the end of expired ones, so that all nodes end them at the
-/// same revision. Keep-alives are not written to the log; instead a new leader gives every lease its full TTL before it
-/// ends any. One timer serves all leases. The state of one term as leader is a <see cref="Tenure"/>, which is discarded
-/// when that term ends. Its <c>Expiries</c> hold the time at which each lease ends.
+/// same revision. Checkpoints let the next leader continue the count. One timer serves all leases. The state of one
+/// term as leader is a <see cref="Tenure"/>, which is discarded when that term ends. Its <c>Expiries</c> hold the time
+/// at which each lease ends.
 /// </summary>
 public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 {
@@ -89,7 +89,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     /// <summary>
     /// Gives a lease its full TTL from this call on. A majority confirms the leadership after the call has started. So
-    /// any later leader is elected after that, and the full TTL that it gives ends no earlier than this one.
+    /// any later leader is elected after that. It finds no earlier deadline in the log, and so gives a full TTL.
     /// </summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
@@ -100,21 +100,27 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     public async ValueTask<LeaseResponse[]> KeepAliveAsync(long[] ids, CancellationToken cancellation)
     {
         var from = Now;
-        var tenure = await WaitForReadIndexAsync(cancellation);
+        if (await WaitForReadIndexAsync(cancellation) is not { } tenure)
+        {
+            return Array.ConvertAll(ids, static LeaseResponse (_) => new LeaseResponse.NotLeader());
+        }
+
+        LeaseResponse?[] failures;
         lock (_gate)
         {
-            return Array.ConvertAll(ids, Renew);
+            failures = Array.ConvertAll(ids, id => tenure.Expiries.KeepAlive(id, from) ? null : Missing(tenure, id));
         }
 
-        LeaseResponse Renew(long id)
+        await WithdrawAsync(tenure, ids, cancellation);
+        lock (_gate)
         {
-            if (tenure is null || !Leads(tenure))
-            {
-                return new LeaseResponse.NotLeader();
-            }
-
-            return tenure.Expiries.KeepAlive(id, from) ? Describe(tenure, id) : Missing(tenure, id);
+            return [.. ids.Zip(failures, Respond)];
         }
+
+        LeaseResponse Respond(long id, LeaseResponse? failure) =>
+            Leads(tenure) && !tenure.Expiries.IsWithdrawing(id)
+                ? failure ?? Describe(tenure, id)
+                : new LeaseResponse.NotLeader();
     }
 
     /// <summary>
@@ -147,8 +153,14 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
         lock (_gate)
         {
-            return tenure.Expiries.Hold(id) ? new LeaseHold(this, tenure, id) : null;
+            if (!tenure.Expiries.Hold(id))
+            {
+                return null;
+            }
         }
+
+        await WithdrawAsync(tenure, [id], cancellation);
+        return new LeaseHold(this, tenure, id);
     }
 
     /// <summary>Whether this node leads and has loaded the leases. A new leader first waits until it has.</summary>
@@ -212,7 +224,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
         finally
         {
-            // After a failure this ends the tenure's other loops, and the restart gives each lease its full TTL.
+            // After a failure this ends the tenure's other loops.
             SetTenure(null);
         }
     }
@@ -221,40 +233,66 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     {
         try
         {
-            Load(tenure);
+            // Until this node has applied all committed entries, it could read a deadline that a renewal has moved.
+            var started = Now;
+            while (await ReadBarrier.WaitAsync(_consensus, tenure.Cancellation) is null)
+            {
+                await Task.Delay(Pause, _time, tenure.Cancellation);
+            }
 
-            // Load has given each lease its full TTL. But shared rows must expire at all sites alike, so shorten their
-            // leases to the replicated deadlines.
-            await ApplyDeadlinesAsync(tenure);
+            Load(tenure, started);
 
-            // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
-            await WaitForSiteId(tenure.Cancellation);
-
-            // Three loops run until the tenure ends. They end expired leases, end those that had to wait for disk
-            // space, and apply the deadlines again when the cluster's time jumps forward. The second await rethrows the
-            // failure of the loop that ended first.
-            await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure));
+            // The loops run until the tenure ends. The second await rethrows the failure of the one that ended first.
+            await await Task.WhenAny(CheckpointAsync(tenure), ExpireAsync(tenure));
         }
         catch (OperationCanceledException) when (tenure.HasEnded)
         {
-            // The next leader gives each lease its full TTL.
+            // The next leader continues from the last checkpoint.
         }
     }
 
-    /// <summary>Reads all leases into the tenure, each with its full TTL from now.</summary>
-    private void Load(Tenure tenure)
+    private async Task ExpireAsync(Tenure tenure)
     {
-        List<(long, long, TimeSpan)> leases;
-        List<(long Id, long Created, Expiry Expiry)> remoteLeases;
-        using (var view = _store.Read())
-        {
-            leases = LeaseRecord.AllTtls(view);
-            remoteLeases = [.. ExpiryLeases.Proxies(view)];
-        }
+        ApplyDeadlines(tenure, isNewLeader: true);
 
+        // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
+        await WaitForSiteId(tenure.Cancellation);
+        await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure));
+    }
+
+    /// <summary>Reads all leases into the tenure, and continues the lease clock as of the tenure's start.</summary>
+    private void Load(Tenure tenure, TimeSpan started)
+    {
+        using var view = _store.Read();
+        var clock = LeaseClock.Of(view);
+        tenure.ClockOffset = TimeSpan.FromMilliseconds(clock.Ms) - started;
+        var remoteLeases = ExpiryLeases.Proxies(view).ToList();
+        var leases = LeaseRecord
+            .All(view)
+            .Select(each =>
+                (
+                    each.Id,
+                    each.Created,
+                    each.Lease.TtlMs,
+                    each.Lease.Implicit,
+                    Saved: SavedDeadline(tenure, view, each.Id)
+                )
+            )
+            .ToList();
+        var inherited = SavesDeadlines ? leases : [];
         lock (_gate)
         {
-            tenure.Load(leases, Now);
+            var now = Now;
+            _sequence = Math.Max(_sequence, clock.Sequence);
+            tenure.Load(
+                leases.Select(static each => (each.Id, each.Created, TimeSpan.FromMilliseconds(each.TtlMs))),
+                now
+            );
+            foreach (var (id, created, _, isImplicit, saved) in inherited)
+            {
+                tenure.Expiries.Inherit(id, created, saved, isImplicit ? RowGrace : HolderGrace, now);
+            }
+
             // A proxy stands for a client's lease at another site, which decides when it ends. Pin keeps it from
             // expiring here.
             remoteLeases.ForEach(proxy => tenure.Expiries.Pin(proxy.Id, proxy.Created));

@@ -20,6 +20,8 @@ internal sealed class Tenure(long term)
     // The leases that have ended before Load, each by its id and the revision that created it. Null after Load.
     private HashSet<(long Id, long Created)>? _endedEarly = [];
 
+    private TaskCompletionSource? _checkpoint;
+
     /// <summary>The term; an expiry that is decided in it has no effect in another.</summary>
     public long Term => term;
 
@@ -32,6 +34,12 @@ internal sealed class Tenure(long term)
     /// Has an item when the deadlines of shared rows must be recomputed, because the cluster's time has moved forward.
     /// </summary>
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
+
+    /// <summary>How far the lease clock is ahead of the service's monotonic time.</summary>
+    public TimeSpan ClockOffset { get; set; }
+
+    /// <summary>Has an item when a checkpoint is needed.</summary>
+    public Channel<bool> CheckpointRequests { get; } = Channel.CreateBounded<bool>(1);
 
     /// <summary>When the service's expiry timer is set to go off; null when it is not set.</summary>
     public TimeSpan? TimerDueAt { get; set; }
@@ -106,12 +114,27 @@ internal sealed class Tenure(long term)
     /// <exception cref="OperationCanceledException">The tenure has ended.</exception>
     public Task WaitForDueAsync() => _due.WaitAsync(Cancellation);
 
+    /// <summary>Requests a checkpoint. Completes when the next one has an outcome, or the tenure has ended.</summary>
+    public Task RequestCheckpoint()
+    {
+        _checkpoint ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _ = CheckpointRequests.Writer.TryWrite(true);
+        return _checkpoint.Task;
+    }
+
+    public void SignalCheckpoint()
+    {
+        _checkpoint?.SetResult();
+        _checkpoint = null;
+    }
+
     /// <summary>Ends the tenure, and wakes all waiters so that they check again.</summary>
     public void End()
     {
         // Cancel asynchronously, because the continuations must not run under the service's lock.
         _ = _ended.CancelAsync();
         _loaded.TrySetResult();
+        SignalCheckpoint();
         foreach (var watched in _watched.Values)
         {
             watched.SetResult();

@@ -84,7 +84,7 @@ public sealed partial class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_new_leader_gives_every_lease_a_full_term()
+    public async Task New_leader_gives_a_full_term_until_the_upgrade_is_finished()
     {
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
@@ -278,7 +278,8 @@ public sealed partial class LeaseKeeperTests
         }
 
         var (timers, proposed, revision) = (leader.Time.Made, leader.Consensus.Proposed, leader.Store.Applied.Revision);
-        Assert.Single(leader.Time.Due);
+        // One timer ends leases, and one starts checkpoints.
+        Assert.InRange(leader.Time.Due.Count, 1, 2);
         leader.Time.Advance(Term / 2);
         var entries = (Many - kept.Count + LeaseService.MaxLeasesPerEntry - 1) / LeaseService.MaxLeasesPerEntry;
         await leader.Consensus.WaitForRevisionAsync(revision + entries, Cancellation);
@@ -359,7 +360,7 @@ public sealed partial class LeaseKeeperTests
         Assert.Equal(confirmed.Order(), leader.Leases());
     }
 
-    private sealed class Leader : IAsyncDisposable
+    private sealed partial class Leader : IAsyncDisposable
     {
         private readonly TemporaryFolder _folder = new();
 
@@ -380,9 +381,10 @@ public sealed partial class LeaseKeeperTests
 
         public LeaseService Keeper { get; }
 
-        public static async Task<Leader> StartAsync()
+        public static async Task<Leader> StartAsync(int stateVersion = 0)
         {
             var leader = new Leader();
+            leader.Consensus.StateVersion = stateVersion;
             leader.Keeper.Start();
             leader.Consensus.Lead();
             await leader.LeadsAsync();

@@ -229,7 +229,6 @@ public sealed class SharedExpiryTests
         await using var keeper = new LeaseService(replaying, eu.Store, time);
         keeper.Start();
         replaying.Lead();
-        await UntilAsync(() => Task.FromResult(keeper.LoadedTerm != 0));
 
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await eu.SetAsync("k?ttl=1h", "{}");

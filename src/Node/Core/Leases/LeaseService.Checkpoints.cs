@@ -1,0 +1,135 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <content>
+/// Carries the remaining times of leases from one leader to the next, by <see cref="LeaseCheckpoint"/>. For example, a
+/// lease of 60 s is granted at second 100 of the lease clock, and its deadline 160 is saved. The leader fails after its
+/// checkpoint of second 140. The next leader continues the clock from there, and ends the lease after 20 s.
+/// </content>
+public sealed partial class LeaseService
+{
+    private const int MaxDeadlinesPerEntry = 1024;
+
+    /// <summary>A change of leader loses the time since the last checkpoint.</summary>
+    internal static readonly TimeSpan CheckpointInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>The least time that a new leader gives the holder of a lease or a lock.</summary>
+    internal static readonly TimeSpan HolderGrace = TimeSpan.FromSeconds(5);
+
+    /// <summary>The same for a row with its own TTL, which often has no holder and must not outlive its time.</summary>
+    internal static readonly TimeSpan RowGrace = TimeSpan.FromSeconds(2);
+
+    // It outlasts a tenure, whose last checkpoint may still be in flight when the service restarts in the same term.
+    private long _sequence;
+
+    /// <inheritdoc cref="LeaseClock.Epoch"/>
+    public long Epoch { get; init; }
+
+    // A checkpoint must not raise the state version, which would rule out a rollback.
+    private bool SavesDeadlines => Writable.At(_consensus.StateVersion).LeaseCheckpoints;
+
+    /// <summary>A lease's saved deadline on the scale of <see cref="Now"/>; null for none.</summary>
+    private TimeSpan? SavedDeadline(Tenure tenure, IRowReader view, long id) =>
+        LeaseCheckpoint.DeadlineOf(view, id, Epoch) is { } ms
+            ? TimeSpan.FromMilliseconds(ms) - tenure.ClockOffset
+            : null;
+
+    /// <summary>
+    /// Waits until the log has no deadline for these leases, the tenure ends, or the caller gives up.
+    /// </summary>
+    private async ValueTask WithdrawAsync(Tenure tenure, long[] ids, CancellationToken cancellation)
+    {
+        while (!cancellation.IsCancellationRequested)
+        {
+            Task checkpoint;
+            lock (_gate)
+            {
+                if (!Leads(tenure) || !ids.Any(tenure.Expiries.IsWithdrawing))
+                {
+                    return;
+                }
+
+                checkpoint = tenure.RequestCheckpoint();
+            }
+
+            await checkpoint
+                .WaitAsync(cancellation)
+                .ConfigureAwait(
+                    ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+                );
+        }
+    }
+
+    /// <summary>Proposes a checkpoint in each interval, and at once for renewals that wait.</summary>
+    private async Task CheckpointAsync(Tenure tenure)
+    {
+        var isDue = true;
+        using var timer = _time.CreateTimer(_ => MarkDue(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        while (true)
+        {
+            // Only a due checkpoint looks for deadlines to save, because that visits all leases that are being renewed.
+            var saves = Interlocked.Exchange(ref isDue, false);
+            if (saves)
+            {
+                timer.Change(CheckpointInterval, Timeout.InfiniteTimeSpan);
+            }
+
+            if (SavesDeadlines && NextCheckpoint(tenure, saves) is { } checkpoint)
+            {
+                if (!await TryCommitAsync(tenure, checkpoint))
+                {
+                    await Task.Delay(Pause, _time, tenure.Cancellation);
+                }
+                else if (checkpoint.Deadlines.Count >= MaxDeadlinesPerEntry)
+                {
+                    MarkDue();
+                }
+            }
+
+            _ = await tenure.CheckpointRequests.Reader.ReadAsync(tenure.Cancellation);
+        }
+
+        void MarkDue()
+        {
+            Volatile.Write(ref isDue, true);
+            _ = tenure.CheckpointRequests.Writer.TryWrite(true);
+        }
+    }
+
+    private LeaseCheckpoint? NextCheckpoint(Tenure tenure, bool saves)
+    {
+        lock (_gate)
+        {
+            tenure.Cancellation.ThrowIfCancellationRequested();
+            var deadlines = tenure.Expiries.Withdrawals(MaxDeadlinesPerEntry);
+            deadlines.AddRange(saves ? tenure.Expiries.TakeUnsaved(Now, tenure.ClockOffset, MaxDeadlinesPerEntry) : []);
+            if (deadlines.Count == 0 && !(saves && tenure.Expiries.HasSaved))
+            {
+                // A renewal may wait for a lease that has ended since.
+                tenure.SignalCheckpoint();
+                return null;
+            }
+
+            var ms = (long)(Now + tenure.ClockOffset).TotalMilliseconds;
+            return new LeaseCheckpoint(new LeaseClock(Epoch, tenure.Term, ++_sequence, ms), deadlines);
+        }
+    }
+
+    private async Task<bool> TryCommitAsync(Tenure tenure, LeaseCheckpoint checkpoint)
+    {
+        using var limit = new CancellationTokenSource(ProposalTimeout, _time);
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Cancellation);
+        var response = await _consensus.ProposeAsync(Notes.Encode(checkpoint), Durability.Quorum, attempt.Token);
+        lock (_gate)
+        {
+            // In an entry of a later term, the checkpoint has had no effect.
+            var isApplied = response is Proposal.Done && Leads(tenure);
+            tenure.Expiries.Conclude(checkpoint.Deadlines, isApplied);
+            tenure.SignalCheckpoint();
+            return isApplied;
+        }
+    }
+}
