@@ -207,6 +207,11 @@ FEATURES: dict[str, Callable[[str], Probe]] = {
         for where in FILTERS
         for kind, definition in (("with columns", TYPED), ("without columns", {}))
     },
+    "a date in a filter": partial(
+        queue,
+        {"columns": [*TYPED["columns"], column("at", "string", format="date-time", default="now")]},
+        {"where": ["at:ge:2020-01-01"]},
+    ),
     "changed columns": partial(queue, {}, {"changed": ["a"], "by": "s", "on": ["update"], "hold": "1d 12h"}),
     "changed columns with dots": partial(queue, {}, {"changed": ["a.b"], "by": "a.b"}),
     "a webhook": partial(webhook, {"format": "cloudevents"}),
@@ -224,6 +229,7 @@ FEATURES: dict[str, Callable[[str], Probe]] = {
     ),
     "a unique index": partial(table, {}, [("PUT", "/indexes/n", {"columns": ["n"], "unique": True})]),
     "a moved expiry": partial(table, {}, [("PATCH", "/rows/early?ttl=1h", None)]),
+    "an ensured table": partial(table, {}, [("POST", "/ensure", {"columns": [column("b", "any", nullable=True)]})]),
     "a quota": partial(table, {"maxRows": 3}, []),
     "a table without a leader": partial(table, {"leaderless": {"w": "all", "ttl": "30d"}}, [ADD, DROP]),
     "a placed table": partial(table, {"leaderless": {"n": 1, "partitions": 16}, **MERGED}, [ADD]),

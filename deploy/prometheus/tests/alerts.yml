@@ -853,6 +853,30 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterOverloaded
         exp_alerts: []
+  - name: RaftClusterIndexFailed fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_failed_indexes{job="raftcluster",instance="n1:8001"}'
+        values: '0x5 1x20'
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: RaftClusterIndexFailed
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'raftcluster has an index that has failed'
+              runbook: docs/runbooks/RaftClusterIndexFailed.md
+  - name: RaftClusterIndexFailed stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_failed_indexes{job="raftcluster",instance="n1:8001"}'
+        values: '0x12 1x3'
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: RaftClusterIndexFailed
+        exp_alerts: []
   - name: RaftClusterIdempotencyKeysFull fires
     interval: 1m
     input_series:

@@ -33,7 +33,10 @@ internal static class Rejections
             {
                 Revision = fenced.Revision,
             },
-            Outcome.Failed { Kind: FailureKind.UniqueViolation } failed => IndexChecks.Violated(failed),
+            Outcome.Failed { Kind: FailureKind.UniqueViolation } failed => IndexChecks.Violated(
+                failed,
+                change.FieldOf(failed)
+            ),
             Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
             {
                 Revision = failed.Revision,

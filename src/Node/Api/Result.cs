@@ -38,7 +38,7 @@ internal abstract record Result
     public sealed record TableDefined(long Revision, long Version, bool Existed, DefinitionNotes Notes) : Result;
 
     /// <summary>One column was added, changed or dropped.</summary>
-    public sealed record ColumnChanged(long Revision, Table Table, bool IsNew) : Result;
+    public sealed record ColumnChanged(long Revision, Table Table, bool IsNew, string? Warning) : Result;
 
     /// <summary>A row was written under a key that the cluster made: digits or a UUID.</summary>
     public sealed record Inserted(string Table, string Key, long Revision, long Version, long Lease) : Result;

@@ -28,10 +28,18 @@ internal static partial class Audited
     /// <param name="action">The action's name in the log.</param>
     /// <param name="handler">The handler to wrap.</param>
     /// <param name="writeBody">Writes a body that may contain secrets; null to log the body unchanged.</param>
-    public static Handler As(string action, Handler handler, Action<Utf8JsonWriter, JsonElement>? writeBody = null)
+    /// <param name="onlyAdmins">Whether other callers can change nothing, and so must not fill the log.</param>
+    public static Handler As(
+        string action,
+        Handler handler,
+        Action<Utf8JsonWriter, JsonElement>? writeBody = null,
+        bool onlyAdmins = false
+    )
     {
         Handler audited = call =>
-            call.Api.Audit is { } audit ? RespondAsync(call, audit, action, handler, writeBody) : handler(call);
+            call.Api.Audit is { } audit && !(onlyAdmins && call.Caller is { Right: not Right.Admin })
+                ? RespondAsync(call, audit, action, handler, writeBody)
+                : handler(call);
         _names[audited] = action;
         return audited;
     }

@@ -102,6 +102,8 @@ internal static partial class Routes
                 return _table;
             case RowsPart:
                 return _tableRows;
+            case "/ensure":
+                return _tableEnsure;
             case "/indexes":
                 return _indexes;
             case "/copies":

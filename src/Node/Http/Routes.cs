@@ -64,6 +64,19 @@ internal static partial class Routes
         CheckScope = EarlyRejection.CheckTable,
     };
 
+    private static readonly Route _tableEnsure = new(
+        "/v1/tables/{table}/ensure",
+        Post(Audited.As("table.ensure", EnsureTable.PostAsync, onlyAdmins: true), TableSpec.Ensure) with
+        {
+            Kind = RequestKind.Read,
+        }
+    )
+    {
+        // Only a change needs an administrator.
+        RightToWrite = Permissions.Read,
+        CheckScope = static (call, caller) => EarlyRejection.CheckTable(call, caller.AsReader()),
+    };
+
     private static readonly Route _tableColumn = new(
         "/v1/tables/{table}/columns/{column}",
         Put(Audited.As("column.define", WriteColumn.PutAsync), TableSpec.PutColumn),
@@ -371,6 +384,7 @@ internal static partial class Routes
             _tablePlacement,
             _tableHolders,
             _tableColumn,
+            _tableEnsure,
             .. _fixed,
             _lease,
             _lock,

@@ -60,6 +60,7 @@ public sealed partial class AccessTests : IDisposable
                 "GET /v1/locks",
                 "GET /v1/locks/{name}",
                 "POST /v1/txn",
+                "POST /v1/tables/{table}/ensure",
                 "GET /v1/documents/{table}/{name}",
                 "GET /v1/subscriptions",
                 "GET /v1/subscriptions/{name}",

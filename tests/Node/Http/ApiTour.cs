@@ -52,7 +52,11 @@ internal static class ApiTour
         200 GET /v1/tables/t/indexes/i
         200 GET /v1/tables/t/rows?index=i
         200 POST /v1/tables/t/indexes/i/verify
+        200 GET /v1/tables/t/indexes/i?duplicates=true
         200 DELETE /v1/tables/t/indexes/i
+        200 POST /v1/tables/t/ensure {}
+        200 GET /v1/tables/t
+        201 POST /v1/tables/ensured/ensure {"columns":[{"name":"n","type":"number"}],"indexes":[{"name":"n","columns":["n"],"unique":true}]}
         200 POST /v1/txn {"if":[{"key":"a","exists":true}],"then":[{"op":"put","key":"c","value":"1","ttl":"1h"},{"op":"add","key":"c"},{"op":"get","key":"c"}]}
         200 POST /v1/txn {"then":[{"op":"range","prefix":"c"},{"op":"append","key":"c","value":"x"},{"op":"delete","key":"c"},{"op":"deleteRange","prefix":"c"}]}
         200 POST /v1/batch {"items":[{"op":"add","key":"d"},{"op":"patch","table":"t","key":"r","value":{}},{"op":"delete","key":"d"}]}

@@ -24,6 +24,7 @@ public sealed partial class EveryEndpointInputTests
             "PUT /v1/tables/{table}/indexes/{index}" => """{"columns":["s"]}""",
             "POST /v1/tables/{table}/indexes/{index}/verify" => "",
             "PUT /v1/tables/{table}/columns/{column}" => """{"type":"any","nullable":true}""",
+            "POST /v1/tables/{table}/ensure" => "{}",
             "PUT /v1/tokens/{name}" => """{"role":"read"}""",
             "PUT /v1/issuers/{name}" => $$"""{"issuer":"i","audience":"a","keys":{"keys":[{{ApiTour.PublicKey}}]} }""",
             "PUT /v1/sites/{name}" => """{"own":true}""",

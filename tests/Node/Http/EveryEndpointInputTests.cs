@@ -59,6 +59,8 @@ public sealed partial class EveryEndpointInputTests
         ["query fence"] = ["0", "x", "l;x"],
         ["query dead"] = ["maybe", "1"],
         ["query force"] = ["maybe", "1"],
+        ["query dry-run"] = ["maybe", "1"],
+        ["query duplicates"] = ["maybe", "1"],
         ["query from"] = ["-1", "x", "", "99999999999999999999"],
         ["query table"] = ["", new string('t', 129)],
         ["query format /v1/changes"] = ["", "avro", "cloudevents"],
@@ -136,6 +138,15 @@ public sealed partial class EveryEndpointInputTests
             ("""{"type":"number","format":"date-time"}""", "format"),
             ("""{"type":"string","format":"date-time","default":"uuid"}""", "default"),
             ("""{"type":"string","default":"getdate()"}""", "default"),
+        ],
+        ["POST /v1/tables/{table}/ensure"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("""{"indexs":[]}""", "indexs"),
+            ("""{"indexes":[1]}""", "indexes[0]"),
+            ("""{"indexes":[{"columns":["s"]}]}""", "indexes[0].name"),
+            ("""{"indexes":[{"name":"z","columns":["z"]}]}""", "indexes[0]"),
         ],
         ["POST /v1/tables/{table}/rows"] =
         [

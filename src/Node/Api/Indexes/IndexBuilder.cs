@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
@@ -125,10 +124,9 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         using var rows = node.Store.Read();
         return
         [
-            .. from row in rows.Range(SystemTables.Indexes, KeyRange.All, rows.Position.Revision)
-            from index in TableIndex.Read(row.Value.Span)
-            where index.State == IndexState.Building || index.StaleAt > 0
-            select (Encoding.UTF8.GetString(row.Key.Span), index),
+            .. TableIndex
+                .All(rows)
+                .Where(static each => each.Index is { State: IndexState.Building } or { StaleAt: > 0 }),
         ];
     }
 

@@ -16,6 +16,40 @@ internal static class IndexChecks
             ? null
             : Problem.Malformed("index", $"index is not a valid name of an index: {TableNames.Form}");
 
+    /// <summary>Reads the remaining members of an index's definition. The reader has the error afterwards.</summary>
+    public static Operation.DefineIndex Read(ObjectReader reader, string table, string name)
+    {
+        var columns = reader.List<string>("columns", min: 1, TableIndex.MaxColumns, ObjectReader.ParseText);
+        var define = new Operation.DefineIndex(table, name, columns, reader.Flag("unique"));
+        reader.End();
+        if (columns.IsEmpty)
+        {
+            reader.Fail(new ValidationError("columns", "is missing"));
+        }
+        else if (columns.Distinct().Count() < columns.Length)
+        {
+            reader.Fail(new ValidationError("columns", "has a column twice"));
+        }
+
+        return define;
+    }
+
+    /// <summary>Checks that the table with this stored definition can have an index, and finds its columns.</summary>
+    public static Problem? CheckNew(
+        ReadOnlyMemory<byte> definition,
+        Operation.DefineIndex define,
+        out ImmutableArray<IndexColumn> columns
+    )
+    {
+        var error = IndexRules.FindColumns(definition, define.Columns, out columns);
+        if (IndexRules.CheckTable(definition, define.IsUnique) is { } reason)
+        {
+            return new Problem(ProblemCode.TableConflict, reason, "table");
+        }
+
+        return error is null ? null : Problem.Malformed("columns", $"columns: {error}");
+    }
+
     public static Problem Absent(string table, string name) =>
         new(ProblemCode.NoSuchIndex, $"the table '{table}' has no index '{name}'", "index");
 
@@ -23,10 +57,11 @@ internal static class IndexChecks
     /// The error for a write that violates a unique index. It names only the index, because the caller may have no
     /// right to read the other row.
     /// </summary>
-    public static Problem Violated(Outcome.Failed failed) =>
+    public static Problem Violated(Outcome.Failed failed, string? field) =>
         new(
             ProblemCode.UniqueViolation,
-            $"another row has the same values in the unique index '{failed.Detail}'; nothing changed"
+            $"another row has the same values in the unique index '{failed.Detail}'; nothing changed",
+            field
         )
         {
             Index = failed.Detail,
@@ -55,11 +90,12 @@ internal static class IndexChecks
     }
 
     /// <summary>Rejects a new stored definition of a table that one of its indexes does not fit.</summary>
-    public static Problem? CheckDefinition(IRowReader rows, string table, byte[] definition)
+    /// <param name="widens">Whether <see cref="Operation.WidenIndexes"/> follows it.</param>
+    public static Problem? CheckDefinition(IRowReader rows, string table, byte[] definition, bool widens)
     {
         foreach (var index in TableIndex.Of(rows, table, rows.Position.Revision))
         {
-            if (IndexRules.CheckChange(definition, index) is { } reason)
+            if (IndexRules.CheckChange(definition, widens ? IndexRules.Widen(definition, index) : index) is { } reason)
             {
                 return new Problem(ProblemCode.TableConflict, $"{reason}: drop the index '{index.Name}' first")
                 {

@@ -18,7 +18,9 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
             return Plan.Reject(TableChecks.Absent(define.Table));
         }
 
-        return !define.Columns.IsEmpty && Check(definition?.Value ?? "{}"u8.ToArray()) is { } problem
+        return
+            !define.Columns.IsEmpty
+            && IndexChecks.CheckNew(definition?.Value ?? "{}"u8.ToArray(), define, out _) is { } problem
             ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(define)));
     }
@@ -48,21 +50,6 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
                 }
             ),
         };
-    }
-
-    /// <summary>
-    /// Checks that the table with this stored definition can have such an index, and has its columns.
-    /// </summary>
-    private Problem? Check(ReadOnlyMemory<byte> definition)
-    {
-        if (IndexRules.CheckTable(definition, define.IsUnique) is { } reason)
-        {
-            return new Problem(ProblemCode.TableConflict, reason, "table");
-        }
-
-        return IndexRules.FindColumns(definition, define.Columns, out _) is { } error
-            ? Problem.Malformed("columns", $"columns: {error}")
-            : null;
     }
 }
 
@@ -168,7 +155,8 @@ internal sealed class IndexVerification(string table, string name) : GatedRead
 /// <summary>An index, and the number and bytes of its entries.</summary>
 internal sealed record SizedIndex(TableIndex Index, TableSize Size);
 
-internal sealed record IndexFound(long Revision, SizedIndex Item, bool IsNew) : Result;
+internal sealed record IndexFound(long Revision, SizedIndex Item, bool IsNew, string[][]? DuplicateGroups = null)
+    : Result;
 
 internal sealed record IndexesListed(long Revision, IReadOnlyList<SizedIndex> Items) : Result;
 

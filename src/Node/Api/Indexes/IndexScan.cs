@@ -20,6 +20,10 @@ namespace RaftCluster.Node.Api;
 /// </remarks>
 internal sealed class IndexScan
 {
+    // The most entries that a list sorts by their rows' keys. It reads them without a pause, and again for each page.
+    private const int MaxSortedEntries = 2000;
+    private const int MaxSortedBytes = 256 << 10;
+
     private readonly TableIndex _index;
     private readonly RangeQuery _query;
 
@@ -27,7 +31,10 @@ internal sealed class IndexScan
     private readonly byte[] _prefix = [];
 
     // Whether all columns have one, so that the entries are in the order of their rows' keys.
-    private readonly bool _isInKeyOrder = true;
+    private bool _isInKeyOrder = true;
+
+    // All entries of the range, if they had to be sorted into that order.
+    private List<Row>? _sorted;
 
     // Whether the prefix is the complete key of the only possible entry: the index is unique, and no value is null.
     private readonly bool _isOneEntry;
@@ -89,7 +96,8 @@ internal sealed class IndexScan
 
     /// <summary>
     /// Chooses the index that a query names. Otherwise it looks for one whose columns all have an <c>eq</c> filter,
-    /// because that gives the same rows in the same order as reading the table. It prefers a unique one.
+    /// because that gives the same rows in the same order as reading the table. It prefers a unique one. Failing
+    /// that, it takes one whose leading columns select few rows.
     /// </summary>
     /// <param name="filter">The query's filters, bound to the table; null for none.</param>
     /// <param name="scan">The scan; null if the table must be read without an index.</param>
@@ -130,7 +138,9 @@ internal sealed class IndexScan
                 .MaxBy(static each => (each.IsUnique, each.Columns.Length));
         }
 
-        scan = index is null ? null : new IndexScan(index, query, OperandsOf(query, filter));
+        scan = index is null
+            ? ChooseNarrow(view, revision, query, filter, indexes)
+            : new IndexScan(index, query, OperandsOf(query, filter));
         return null;
     }
 
@@ -156,6 +166,50 @@ internal sealed class IndexScan
         }
     }
 
+    private static IndexScan? ChooseNarrow(
+        IRowReader view,
+        long revision,
+        RangeQuery query,
+        RowFilter? filter,
+        IEnumerable<TableIndex> indexes
+    )
+    {
+        var index = indexes
+            .Where(each => each is { State: IndexState.Ready, StaleAt: 0 } && HasEqualFilter(query, each.Columns[0]))
+            .MaxBy(each => each.Columns.TakeWhile(column => HasEqualFilter(query, column)).Count());
+
+        // A range of keys may have fewer rows than the index has entries.
+        if (index is null || query.Range is not { Start.IsEmpty: true, End.IsEmpty: true })
+        {
+            return null;
+        }
+
+        var scan = new IndexScan(index, query, OperandsOf(query, filter));
+        if (query.CountOnly && scan.IsExact)
+        {
+            return scan;
+        }
+
+        // With m matches, the table fills a page after limit * rows / m rows. The index is cheaper while m is less.
+        double rows = view.SizeOf(query.Table).Rows;
+        var maxEntries = Math.Min(MaxSortedEntries, Math.Sqrt(rows * (query.Limit ?? rows)));
+        List<Row> entries = [];
+        var bytes = 0;
+        foreach (var entry in view.Range(scan.Table, scan.Entries, revision))
+        {
+            entries.Add(entry);
+            bytes += entry.Key.Length + entry.Value.Length;
+            if (entries.Count > maxEntries || bytes > MaxSortedBytes)
+            {
+                return null;
+            }
+        }
+
+        entries.Sort(static (one, other) => one.Value.Span.SequenceCompareTo(other.Value.Span));
+        (scan._sorted, scan._isInKeyOrder) = (entries, true);
+        return scan;
+    }
+
     private static bool HasEqualFilter(RangeQuery query, IndexColumn column) =>
         query.Filters.Any(where => where.Comparison == Comparison.Equal && where.Column == column.Name);
 
@@ -175,6 +229,12 @@ internal sealed class IndexScan
 
     private IEnumerable<Row> EntriesAt(IRowReader view, KeyRange positions, long revision, bool descending)
     {
+        if (_sorted is not null)
+        {
+            var within = _sorted.Where(sorted => positions.Contains(sorted.Value.Span));
+            return descending ? within.Reverse() : within;
+        }
+
         if (_isOneEntry)
         {
             return view.Get(Table, _prefix, revision) is { } entry ? [entry] : [];

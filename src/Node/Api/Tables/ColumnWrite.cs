@@ -13,10 +13,7 @@ namespace RaftCluster.Node.Api;
 internal sealed class ColumnWrite(string table, string name, JsonElement? body, bool isForced)
     : TablePut(table, RequestedDefinition.None, isForced)
 {
-    /// <summary>
-    /// If the column is new, it must not show the values that a dropped column of this name has left in rows.
-    /// </summary>
-    protected override string EmptyColumn => name;
+    protected override string NamedColumn => name;
 
     /// <summary>Builds the complete definition from the existing one. Returns the error, or null.</summary>
     protected override Problem? Specify(Table? existing, ref RequestedDefinition requested)
@@ -41,9 +38,18 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
     protected override Result Defined(RequestContext request, long revision, long version)
     {
         using var rows = request.ReadRows();
-        var isNew = body is not null && At(revision - 1)?.Definition.IndexOf(name) < 0;
+        var before = At(revision - 1)?.Definition;
+        var isNew = body is not null && before?.IndexOf(name) < 0;
+        var warning = body switch
+        {
+            null => "the values stay hidden in the rows, and are erased if this column alone is added again",
+            _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
+            _ when isNew && !FormerColumn.StartsEmpty(before!, name) =>
+                "a definition had only omitted this column, so the rows show their values again",
+            _ => null,
+        };
         return At(revision) is { } changed
-            ? new Result.ColumnChanged(revision, changed, isNew)
+            ? new Result.ColumnChanged(revision, changed, isNew, warning)
             : new Result.Rejected(TableChecks.Absent(TableName));
 
         // A retry may get the stored outcome of an old attempt, whose revision is compacted. Use the oldest one then.

@@ -53,6 +53,12 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     public static Problem Outdated { get; } =
         new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
 
+    /// <summary>Whether a hidden value that the change would show is erased. If not, it rejects the change.</summary>
+    public bool MayErase { get; init; }
+
+    /// <summary>The columns in which rows had values to erase.</summary>
+    public SortedSet<string> Erased { get; } = new(StringComparer.Ordinal);
+
     /// <summary>
     /// Whether this check is still valid: the table's definition is unchanged, and so is the Raft term. Another leader
     /// would not have held the writes.
@@ -62,7 +68,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
     /// <summary>Runs all passes. The table's writes may be held afterwards, until <see cref="End"/>.</summary>
     /// <returns>Why the definition can't change; null if it can.</returns>
-    public async ValueTask<Decision?> RunAsync(Deadline deadline)
+    public async ValueTask<Decision?> RunAsync(Deadline deadline, bool isDryRun = false)
     {
         if (table.Definition.Leaderless is not null)
         {
@@ -101,6 +107,11 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return Reject(HasOldValues(_patched!));
         }
 
+        if (isDryRun)
+        {
+            return null;
+        }
+
         // Steps 2 to 4 of the list above. If rows need a patch, the first of these passes reads the whole table again
         // (revision 0). The second catches up with concurrent writes, so that few rows remain for the last, during
         // which writes wait. Each call returns null if it succeeds.
@@ -127,8 +138,8 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         new(
             ProblemCode.TableConflict,
             $"rows still have values of {check.After.Name} from before it was dropped, which only a table with one "
-                + $"leader can {(check.StartsEmpty ? "erase" : "convert")}: choose another name, or send the whole "
-                + "earlier definition to show them again",
+                + $"leader can {(check.StartsEmpty || check.Before is not null ? "erase" : "convert")}: choose another "
+                + "name, or send the whole earlier definition to show them again",
             check.After.Name
         );
 
@@ -278,6 +289,16 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                 var key = Encoding.UTF8.GetString(row.Key.Span);
                 var (path, detail, _) = check.Error!;
                 return new Problem(ProblemCode.TableConflict, $"{path} {detail}; the row '{key}' does not fit", path);
+            }
+
+            if (value is not null && ColumnCheck.Erases(value) && Erased.Add(check.After.Name) && !MayErase)
+            {
+                return new Problem(
+                    ProblemCode.TableConflict,
+                    $"rows have hidden values of a former column {check.After.Name}, which the wider column would "
+                        + "show: widen it with 'raftctl table add-column', which erases them",
+                    check.After.Name
+                );
             }
 
             if (value is not null)

@@ -2,10 +2,9 @@ using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
@@ -30,7 +29,7 @@ namespace RaftCluster.Node.Api;
 /// </remarks>
 /// <param name="specified">The definition as the caller sent it.</param>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
-internal class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
+internal partial class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
 {
     private const string PlacedAtVoters =
         "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
@@ -58,8 +57,14 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
     protected string TableName => table;
 
-    /// <summary>A column that, if it is new, must not show the values from before a drop; null for none.</summary>
-    protected virtual string? EmptyColumn => null;
+    /// <summary>The columns in which the request has erased hidden values.</summary>
+    protected SortedSet<string> Erased { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The one column that the request adds, changes or drops; null for a whole definition.</summary>
+    protected virtual string? NamedColumn => null;
+
+    /// <summary>Whether the request ensures the table, and so must erase nothing.</summary>
+    protected virtual bool Ensures => false;
 
     /// <summary>Derives the requested definition from the current one, if it depends on that.</summary>
     protected virtual Problem? Specify(Table? existing, ref RequestedDefinition requested) => null;
@@ -129,6 +134,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             try
             {
                 var failure = _check is null ? null : await _check.RunAsync(deadline);
+                Erased.UnionWith(_check?.Erased ?? []);
                 decision = failure ?? await base.DecideAsync(request, key, deadline);
             }
             finally
@@ -139,6 +145,29 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
         }
 
         return decision;
+    }
+
+    /// <summary>Finds the rejection that the request would get, and proposes nothing.</summary>
+    public async ValueTask<Problem?> RehearseAsync(RequestContext request, Deadline deadline)
+    {
+        _ = Specify(RequestRouter.Find(request.Node, table), ref specified);
+        if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } leaderless)
+        {
+            _mayPlace = WantsPlacement(request, requested, voters: leaderless.Replicas);
+            await leaderless.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
+        }
+
+        var rejection = Prepare(request).Rejection;
+        try
+        {
+            return _neededCheck is null
+                ? rejection
+                : (await _neededCheck.RunAsync(deadline, isDryRun: true))?.Rejection;
+        }
+        finally
+        {
+            _neededCheck?.End();
+        }
     }
 
     /// <summary>Builds the definition to store, step by step. Each step may reject it.</summary>
@@ -159,7 +188,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             return Plan.Reject(TableConflict(mergeError));
         }
 
-        if (DecidePlacement(request, existing, ref definition, out var layout) is { } placementProblem)
+        if (DecidePlacement(request, existing, ref definition, out var further) is { } placementProblem)
         {
             return Plan.Reject(placementProblem);
         }
@@ -185,8 +214,26 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
         _endsSharing = wasShared && definition.Sites.IsEmpty;
         CollectWarnings(request, rows, existing, requested, definition);
 
+        // Only an ensure raises the state version for these records.
+        var keepsRecords = Ensures || Writable.At(request.Node.Consensus.StateVersion).EnsuredTables;
+        definition = definition with
+        {
+            IsEnsured = Ensures || existing is { Definition.IsEnsured: true },
+            FormerColumns = keepsRecords ? FormerColumn.After(existing?.Definition, definition, NamedColumn) : [],
+        };
         var stored = DefinitionWriter.Stored(definition);
-        var ofIndexes = PreconditionHolds(request, existing) ? IndexChecks.CheckDefinition(rows, table, stored) : null;
+        Problem? ofIndexes = null;
+        if (existing is not null && PreconditionHolds(request, existing))
+        {
+            ofIndexes = IndexChecks.CheckDefinition(rows, table, stored, widens: keepsRecords);
+
+            // The entries of a widened index stay right only if no hidden null appears.
+            var widens = IndexChecks.CheckDefinition(rows, table, stored, widens: false) is not null;
+            var suspected = widens ? ValueKinds.Nulls : ValueKinds.None;
+            checks.AddRange([.. DefinitionChange.Exposures(existing.Definition, definition, suspected, checks)]);
+            further = widens ? [.. further, new Operation.WidenIndexes(table)] : further;
+        }
+
         if ((ofIndexes ?? CheckMemory(request, rows, existing, stored.Length)) is { } problem)
         {
             return Plan.Reject(problem);
@@ -194,7 +241,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
         if (checks.Count > 0 && _check?.Covers(existing) != true)
         {
-            _neededCheck = new RowCheck(request, existing!, checks);
+            _neededCheck = new RowCheck(request, existing!, checks) { MayErase = !Ensures };
             return Plan.Reject(RowCheck.Outdated);
         }
 
@@ -204,7 +251,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             If: Condition.From(SystemTables.Tables, _key, PreconditionOf(request, existing)) is { } condition
                 ? [condition]
                 : [],
-            Then: [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
+            Then: [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. further],
             Else: [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
         );
         return Plan.Propose(EncodeInOldestFormat(define, definition, wasShared));
@@ -255,11 +302,17 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
 
         // A column that must start empty also forgets the default of a dropped column of the same name.
         var before = existing.Definition;
-        var emptyColumn = EmptyColumn is { } name && before.IndexOf(name) < 0 ? name : null;
+        var emptyColumn = NamedColumn is { } name && FormerColumn.StartsEmpty(before, name) ? name : null;
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
         if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)
         {
             return impossible;
+        }
+
+        var isDeliberate = NamedColumn is not null || request.Options is { IfMatch.Any: false };
+        if (before.IsEnsured && !isDeliberate && DefinitionChange.CheckEnsured(before, merged) is { } narrowing)
+        {
+            return narrowing;
         }
 
         // A check of all rows must pause the table's writes. This leader can't pause those at other sites, or those of
@@ -302,7 +355,8 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             && requestedSettings.N == request.Node.Leaderless?.Replicas;
         _notes = DefinitionNotes.Of(specified, existing?.Definition, definition);
         var hidden = HiddenColumns.WarningsOf(rows, table, existing?.Definition, definition);
-        _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
+        var erased = Erased.Select(static name => $"the hidden values of a former column {name} were erased");
+        _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden).AddRange(erased) };
     }
 
     /// <summary>
@@ -343,7 +397,7 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
     /// <summary>The revision of a table's definition; 0 if there is no table.</summary>
     private static long RevisionOf(Table? existing) => existing?.Revision ?? 0;
 
-    private static Problem TableConflict(ValidationError error) =>
+    public static Problem TableConflict(ValidationError error) =>
         new(ProblemCode.TableConflict, $"{error.Path} {error.Detail}", error.Path);
 
     /// <summary>
@@ -352,6 +406,12 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
     /// </summary>
     private static byte[] EncodeInOldestFormat(Transaction define, TableDefinition definition, bool wasShared)
     {
+        if (definition.IsEnsured || !definition.FormerColumns.IsEmpty)
+        {
+            var format = Math.Max(FormatOf(definition), EntryFormats.OfEnsuredTables);
+            return EntryCodec.EncodeTransactionWithFormat(format, define);
+        }
+
         var isPlain =
             definition is { Leaderless: null, Sites.IsEmpty: true, Conflicts: not ConflictRule.Merge }
             && definition.StateVersionOfColumns == 0;
@@ -359,13 +419,6 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
             ? EntryCodec.EncodeTransaction(define)
             : EntryCodec.EncodeTransactionWithFormat(FormatOf(definition), define);
     }
-
-    /// <summary>
-    /// A placed table's id is the revision that creates it, and such ids have a limit. That revision is not known yet,
-    /// so a quarter of the range is left as a margin.
-    /// </summary>
-    private static bool HasPlacedTableIdsLeft(NodeServices node) =>
-        node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
 
     /// <summary>
     /// Whether a definition without <c>sites</c> leaves the table shared. It ends the sharing only if that can be its
@@ -377,81 +430,6 @@ internal class TablePut(string table, RequestedDefinition specified, bool isForc
         var omitsSharing = !before.Sites.IsEmpty && !specified.HasSites && specified.Definition.Leaderless is null;
         var namesRevision = request.Options is { IfMatch.Any: false };
         return omitsSharing && !(namesRevision && SharingChange.OnlyLacksSharing(before, requested));
-    }
-
-    /// <summary>Whether a numeric <c>n</c> requests a placed table.</summary>
-    private bool WantsPlacement(RequestContext request, LeaderlessSettings requested, int voters)
-    {
-        // An existing table stays as it is. Only a placed table has partitions.
-        if (RequestRouter.Find(request.Node, table) is { } found)
-        {
-            return found.Definition.Leaderless?.Partitions > 0;
-        }
-
-        if (requested.Partitions > 0 || requested.N != voters)
-        {
-            return true;
-        }
-
-        // Here n is the number of voters, by which release 0.2.0 means "every voter". So the table is placed only if
-        // that needs no raise of the state version, and there is no read replica: rows that are placed on one would not
-        // be found by a quorum of the voters.
-        var cluster = request.Node.Consensus.Status;
-        var hasReadReplica = cluster.Members.Any(static member =>
-            member.Configured is { IsVoter: false, Promotion: not Promotion.Auto }
-        );
-        return Writable.At(cluster.StateVersion).Placement && !hasReadReplica;
-    }
-
-    /// <summary>
-    /// Decides the numbers of replicas of a table without a leader, and chooses the first layout of a new placed table.
-    /// </summary>
-    private Problem? DecidePlacement(
-        RequestContext request,
-        Table? found,
-        ref TableDefinition definition,
-        out Operation[] layout
-    )
-    {
-        layout = [];
-        if (definition.Leaderless is not { } options)
-        {
-            return null;
-        }
-
-        var node = request.Node.Leaderless;
-        var size = new ClusterSize(
-            // A node without the service for such tables does not know the voters, and accepts any n.
-            Voters: node?.Replicas ?? options.N ?? int.MaxValue,
-            Members: _mayPlace ? node!.Placement.MembersWithWeight : 0,
-            SupportsPlacement: _mayPlace,
-            HasIdsLeft: HasPlacedTableIdsLeft(request.Node)
-        );
-        if (PlacedDefinition.Decide(found?.Definition.Leaderless, size, ref options) is { } fault)
-        {
-            return Problem.Malformed(fault.Path, $"{fault.Path} {fault.Detail}");
-        }
-
-        definition = definition with { Leaderless = options };
-        var isNewPlacedTable = found is null && options.Partitions != 0;
-        if (!isNewPlacedTable)
-        {
-            return null;
-        }
-
-        if (node!.Placement.FirstLayout(options.N!.Value, options.Partitions, table) is not { } first)
-        {
-            return new Problem(
-                ProblemCode.TooFewCopies,
-                $"too few members respond and have free space for {options.N} replicas; nothing was done"
-            )
-            {
-                Retryable = true,
-            };
-        }
-
-        layout = [PlacementRows.Put(table, first)];
-        return null;
     }
 
     private static byte FormatOf(TableDefinition definition) =>

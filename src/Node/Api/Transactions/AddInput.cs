@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
 
@@ -52,14 +53,16 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
 
         // Ignoring hidden values needs a newer entry format. Use it only if the cluster is at that state version
         // already, because an add must not raise the version, which would rule out a downgrade.
-        var supportsHiddenValues = Writable.At(moment.StateVersion).HiddenSummands;
+        var writable = Writable.At(moment.StateVersion);
+        var mayCreate = table.Definition.MayHaveOnly(column);
         bound = parsed with
         {
             // An add creates a missing row only if a row with just this column is valid.
-            MustExist = !table.Definition.MayHaveOnly(column),
+            MustExist = !mayCreate,
+            NewRow = mayCreate && writable.ShownValues ? NewRowOf(table.Definition, column) : default,
             // A row that is older than the column starts from the value that reads show in it.
             Missing = AsOperand(table.Definition.EarlierOf(column)),
-            Hides = supportsHiddenValues ? HiddenIn(table.Definition, column) : HiddenValues.None,
+            Hides = writable.HiddenSummands ? HiddenIn(table.Definition.Find(column), writable) : HiddenValues.None,
         };
         return CheckColumnIsNumeric(table.Definition, column);
     }
@@ -70,6 +73,26 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         json.WritePropertyName("value");
         json.WriteRawValue(added.Value.Span, skipInputValidation: true);
         WriteVersion(json, revision, added.Version);
+    }
+
+    /// <summary>
+    /// A new row stores its nulls in the columns with a constant default. Otherwise it would pass for a row that is
+    /// older than such a column, once that is dropped and restored. In a merged row of a shared table, a stored null
+    /// would compete with the other sites' values.
+    /// </summary>
+    private static byte[] NewRowOf(TableDefinition definition, string added)
+    {
+        var nulls = definition
+            .Columns.Where(column => column.Name != added && column.Default is ColumnDefault.Constant)
+            .ToList();
+        return nulls.Count == 0 || definition is { Sites.IsEmpty: false, Conflicts: ConflictRule.Merge }
+            ? []
+            : JsonText.Write(json =>
+            {
+                json.WriteStartObject();
+                nulls.ForEach(column => json.WriteNull(column.Utf8Name));
+                json.WriteEndObject();
+            });
     }
 
     /// <summary>A value that is too long for the entry is no number, so a short text fails in the same rows.</summary>
@@ -95,12 +118,13 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
     /// Which stored values of a number column are hidden. Only a column that was added to an existing table can have
     /// any, and such a column is nullable or has a value for older rows.
     /// </summary>
-    private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
-        (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
+    private static HiddenValues HiddenIn(Column? column, Writable writable) =>
+        column switch
         {
             { Type.Json: JsonValueKind.Number, Nullable: true } => HiddenValues.OtherTypes,
             // Reads show the value for older rows in place of a stored null too.
             { Type.Json: JsonValueKind.Number, ValueInOlderRows: not null } => HiddenValues.OtherTypesAndNull,
+            { Nullable: false, ValueInOlderRows: not null } when writable.ShownValues => HiddenValues.Null,
             _ => HiddenValues.None,
         };
 

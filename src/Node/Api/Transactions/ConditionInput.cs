@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.Node.Api;
 
@@ -181,9 +182,9 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
 
         var value = reader.Optional("value");
-        return (Table table, DefaultsContext _, out IReadOnlyList<Condition> bound) =>
+        return (Table table, DefaultsContext moment, out IReadOnlyList<Condition> bound) =>
         {
-            bound = [CompareColumn(table, key, column, comparison, value!.Value)];
+            bound = [CompareColumn(table, key, column, comparison, value!.Value, moment)];
             // A free table has no declared columns, so any name is valid there.
             if (!table.Definition.IsFree && table.Definition.IndexOf(column) < 0)
             {
@@ -208,7 +209,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
 
         var value = reader.Optional("value") ?? default;
-        return (Table table, DefaultsContext _, out IReadOnlyList<Condition> bound) =>
+        return (Table table, DefaultsContext moment, out IReadOnlyList<Condition> bound) =>
         {
             bound = [];
             if (table.Definition.IsFree)
@@ -220,7 +221,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             }
 
             var fault = RowInput.CheckObject(value) ?? CheckColumns(table.Definition, value);
-            bound = fault is null ? AllColumns(table, key, value) : [];
+            bound = fault is null ? AllColumns(table, key, value, moment) : [];
             return fault?.In("value");
         };
     }
@@ -243,7 +244,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     }
 
     /// <summary>The conditions that the row exists, and that each of its columns equals the object's member.</summary>
-    private static List<Condition> AllColumns(Table table, byte[] key, JsonElement row)
+    private static List<Condition> AllColumns(Table table, byte[] key, JsonElement row, DefaultsContext moment)
     {
         var conditions = new List<Condition> { Condition.From(table.Name, key, Precondition.Exists)! };
         foreach (var column in table.Definition.Columns)
@@ -254,7 +255,8 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
                     key,
                     column.Name,
                     Comparison.Equal,
-                    row.TryGetProperty(column.Name, out var value) ? value : default
+                    row.TryGetProperty(column.Name, out var value) ? value : default,
+                    moment
                 )
             );
         }
@@ -264,14 +266,15 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
 
     /// <summary>
     /// A condition on one column. An undefined value, for a member that the object lacks, means null. A row that is
-    /// older than the column is compared by the value that readers see in it (<c>EarlierOf</c>).
+    /// older than the column, or has a hidden value in it, is compared by the value that readers see.
     /// </summary>
     private static Condition CompareColumn(
         Table table,
         byte[] key,
         string column,
         Comparison comparison,
-        JsonElement value
+        JsonElement value,
+        DefaultsContext moment
     ) =>
         Condition.OnColumn(
             table.Name,
@@ -282,7 +285,13 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
                 ? "null"u8.ToArray()
                 : table.Definition.TypeOf(column).TextOf(value),
             table.Definition.EarlierOf(column)
-        );
+        ) with
+        {
+            Hides =
+                Writable.At(moment.StateVersion).ShownValues && table.Definition.Find(column) is { } defined
+                    ? defined.Hidden
+                    : ValueKinds.None,
+        };
 
     /// <summary>Rejects a comparison with a value of the wrong type, which is surely a mistake.</summary>
     private static ValidationError? CheckType(TableDefinition definition, string column, JsonElement value)

@@ -157,8 +157,14 @@ internal sealed record TransactionInput(
                 return fault.In(operation.Path);
             }
 
-            // Count what defaults can enlarge: a put's row, and the defaults that a patch carries for missing columns.
-            bytes += (one as Operation.Put)?.Value.Length ?? (one as Operation.Patch)?.Missing.Length ?? 0;
+            // Count what defaults can enlarge: a put's row, and what a patch or an add carries for missing columns.
+            bytes += one switch
+            {
+                Operation.Put put => put.Value.Length,
+                Operation.Patch patch => patch.Missing.Length,
+                Operation.Add add => add.NewRow.Length,
+                _ => 0,
+            };
             if (bytes > MaxRowBytes)
             {
                 var detail = $"makes the rows, with their defaults, longer than {MaxRowBytes} bytes together";

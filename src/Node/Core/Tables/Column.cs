@@ -1,5 +1,7 @@
 using System.Text;
+using System.Text.Json;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -28,6 +30,25 @@ internal sealed record Column(
 
     /// <summary>The name in UTF-8, as stored in a row.</summary>
     public byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(Name);
+
+    /// <summary>The values for which <see cref="Shows"/> holds.</summary>
+    public ValueKinds Shown =>
+        (Nullable ? ValueKinds.Nulls : ValueKinds.None)
+        | Type.Json switch
+        {
+            JsonValueKind.String when Type == ColumnKind.Time => ValueKinds.Times,
+            JsonValueKind.String => ValueKinds.Times | ValueKinds.OtherStrings,
+            JsonValueKind.Number => ValueKinds.Numbers,
+            JsonValueKind.True => ValueKinds.Booleans,
+            JsonValueKind.Object => ValueKinds.Objects,
+            JsonValueKind.Array => ValueKinds.Arrays,
+            _ => ValueKinds.All & ~ValueKinds.Nulls,
+        };
+
+    public ValueKinds Hidden => ValueKinds.All & ~Shown;
+
+    /// <summary>Whether a put that omits it is rejected.</summary>
+    public bool MustBeGiven => !Nullable && Default is null;
 
     /// <summary>
     /// Whether readers see a stored JSON value in this column. They don't if a dropped column of the same name has left

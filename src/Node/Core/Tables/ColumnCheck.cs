@@ -30,6 +30,9 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     /// <summary>Whether the column stays as it is, and its numbers must only be within the limits of a sum.</summary>
     public bool OnlyLimitsSum { get; init; }
 
+    /// <summary>Whether a patch from <see cref="Fits"/> erases a value, and does not convert it.</summary>
+    public static bool Erases(byte[] patch) => patch == _removal;
+
     /// <summary>Whether a JSON value is missing, no number, or a number that a sum can have.</summary>
     public static bool FitsSum(ReadOnlySpan<byte> json) =>
         json.IsEmpty || !ColumnKind.Number.Holds(json) || SumParts.IsWithinLimits(json);
@@ -57,7 +60,7 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
 
             // The row still needs something to show: the value for older rows, or null if it showed null before.
             var mayStayNull = After.Nullable && Before?.ValueInOlderRows is null;
-            return After.ValueInOlderRows is not null || mayStayNull;
+            return Error is null || After.ValueInOlderRows is not null || mayStayNull;
         }
 
         if (After.Type.Convert(stored) is not { } converted)

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -137,14 +138,38 @@ internal static class DefinitionChange
         where !checks.Exists(check => check.After.Name == column.Name)
         select new ColumnCheck(Before: null, column, Error: null);
 
+    /// <summary>Further checks, for the widened columns that would start to show a former column's values.</summary>
+    /// <param name="suspected">The kinds of values to look for even without a record of them.</param>
+    public static IEnumerable<ColumnCheck> Exposures(
+        TableDefinition before,
+        TableDefinition after,
+        ValueKinds suspected,
+        List<ColumnCheck> checks
+    ) =>
+        from column in after.IsFree ? [] : after.Columns
+        let old = before.Find(column.Name)
+        let left = suspected | (before.FindFormer(column.Name)?.Values ?? ValueKinds.None)
+        where old is not null && (left & old.Hidden & column.Shown) != ValueKinds.None
+        where !checks.Exists(check => check.After.Name == column.Name)
+        select new ColumnCheck(old, column, Error: null);
+
+    /// <summary>Rejects a change that takes something from the programs which have ensured the table.</summary>
+    public static ValidationError? CheckEnsured(TableDefinition before, TableDefinition after) =>
+        string.Join(", ", HiddenColumns.Missing(before, after).Concat(Narrowed(before, after))) is [_, ..] lost
+            ? new ValidationError(
+                "columns",
+                $"would drop or narrow {lost}, and the table was ensured: use ensure, change single columns, or name "
+                    + "the definition's revision in If-Match"
+            )
+            : null;
+
     /// <summary>The columns that may reject a row which the earlier definition accepts.</summary>
     public static IEnumerable<string> Narrowed(TableDefinition before, TableDefinition after) =>
         from column in before.IsFree || after.IsFree ? [] : after.Columns
-        let at = before.IndexOf(column.Name)
+        let old = before.Find(column.Name)
         where
-            at < 0
-                ? column is { Nullable: false, Default: null }
-                : WhyRowsMayNotFit(before.Columns[at], column) is not null
+            (column.MustBeGiven && old?.MustBeGiven != true)
+            || (old is not null && WhyRowsMayNotFit(old, column) is not null)
         select column.Name;
 
     /// <summary>

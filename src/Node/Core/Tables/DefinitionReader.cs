@@ -32,9 +32,12 @@ internal static class DefinitionReader
     /// <param name="json">The definition.</param>
     /// <param name="definition">What was read.</param>
     /// <returns>The validation error; null if there is none.</returns>
-    public static ValidationError? Read(string table, JsonElement json, out TableDefinition definition)
+    public static ValidationError? Read(string table, JsonElement json, out TableDefinition definition) =>
+        Read(table, new ObjectReader(json, inTextOrder: true), out definition);
+
+    /// <summary>Parses the members that the reader's caller has not taken as its own.</summary>
+    public static ValidationError? Read(string table, ObjectReader reader, out TableDefinition definition)
     {
-        var reader = new ObjectReader(json, inTextOrder: true);
         foreach (var name in _notForKv.Where(name => table == TableNames.KeyValue && reader.Has(name)))
         {
             reader.Fail(
@@ -54,6 +57,12 @@ internal static class DefinitionReader
         if (reader.Text("name") is { } specified && specified != table)
         {
             reader.Fail("name", $"is not the name in the path, '{table}'");
+        }
+
+        // A caller may send back the definition that it has read.
+        if (reader.Has(StoredDefinition.Ensured) && !reader.Flag(StoredDefinition.Ensured))
+        {
+            reader.Fail(StoredDefinition.Ensured, "can't be turned off: to drop or narrow columns, send If-Match");
         }
 
         // This stays null if it is omitted, because a plain table may not specify even the default rule.

@@ -62,6 +62,11 @@ internal static class DefinitionWriter
             Write(json, StoredDefinition.Changed, definition.ChangedDefaults, form);
         }
 
+        if (form == Form.Stored && !definition.FormerColumns.IsEmpty)
+        {
+            Write(json, definition.FormerColumns);
+        }
+
         json.WriteString("key", definition.Key == TableKey.Revision ? "revision" : "given");
         if (definition.MaxRows is { } rows)
         {
@@ -76,6 +81,25 @@ internal static class DefinitionWriter
         SitesDefinition.Write(json, definition, stored: form == Form.Stored);
         LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.ForList);
         HomeDefinition.Write(json, definition, withDetails: form is Form.ForSites or Form.Stored);
+        if (definition.IsEnsured && form != Form.ForSites)
+        {
+            json.WriteBoolean(StoredDefinition.Ensured, true);
+        }
+    }
+
+    private static void Write(Utf8JsonWriter json, IEnumerable<FormerColumn> columns)
+    {
+        json.WriteStartArray(StoredDefinition.Former);
+        foreach (var column in columns)
+        {
+            json.WriteStartObject();
+            json.WriteString("name", column.Name);
+            json.WriteNumber("values", (byte)column.Values);
+            json.WriteBoolean("omitted", column.IsOmitted);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
     }
 
     private static void Write(Utf8JsonWriter json, string name, IEnumerable<Column> columns, Form form)

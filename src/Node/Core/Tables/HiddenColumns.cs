@@ -48,8 +48,12 @@ internal static class HiddenColumns
     }
 
     /// <summary>The columns of one definition that the other lacks.</summary>
-    private static List<string> Missing(TableDefinition one, TableDefinition other) =>
-        [.. one.Columns.Select(static column => column.Name).Where(name => other.IndexOf(name) < 0)];
+    public static List<string> Missing(TableDefinition one, TableDefinition other) =>
+        [
+            .. (one.IsFree ? [] : one.Columns)
+                .Select(static column => column.Name)
+                .Where(name => other.IndexOf(name) < 0),
+        ];
 
     /// <summary>
     /// Which of the columns appear in the table's first rows. Only those are read, because defining a table must not

@@ -51,7 +51,8 @@ internal static class PatchInput
         // Two fields of a patch need a newer state version: Missing, and MaxItems, which limits the size of a shared
         // table's merged rows. Set them only if the cluster has that version already. A patch must not raise it,
         // because that would prevent a downgrade to 0.2.0.
-        var missing = Writable.At(defaults.StateVersion).PatchedDefaults ? MissingFor(definition, json) : [];
+        List<byte> hides = [];
+        var missing = Writable.At(defaults.StateVersion).PatchedDefaults ? MissingFor(definition, json, hides) : [];
         var isBounded = Writable.At(defaults.StateVersion).BoundedPatches && SharedLimits.IsBounded(definition);
 
         // In a table with columns, a null in the patch sets the column to null. In a free table, which has no columns,
@@ -61,6 +62,7 @@ internal static class PatchInput
             Value = value,
             KeepNulls = !definition.IsFree,
             Missing = missing,
+            Hides = Writable.At(defaults.StateVersion).ShownValues ? hides.ToArray() : default,
             MaxItems = isBounded ? SharedLimits.MaxItems : 0,
         };
         return null;
@@ -72,7 +74,8 @@ internal static class PatchInput
     /// store. The patch <c>{"size":{"h":2}}</c> must give them <c>{"w":1,"h":2}</c>, so this returns
     /// <c>{"size":{"w":1}}</c>.
     /// </summary>
-    private static byte[] MissingFor(TableDefinition definition, JsonElement json)
+    /// <param name="hides">Gets the kinds of values that each of those columns hides.</param>
+    private static byte[] MissingFor(TableDefinition definition, JsonElement json, List<byte> hides)
     {
         ArrayBufferWriter<byte>? missing = null;
         foreach (var member in json.EnumerateObject())
@@ -88,6 +91,7 @@ internal static class PatchInput
                 missing.Write(JsonMarshal.GetRawUtf8PropertyName(member));
                 missing.Write("\":"u8);
                 missing.Write(earlier);
+                hides.Add((byte)definition.Find(member.Name)!.Hidden);
             }
         }
 

@@ -81,16 +81,18 @@ internal sealed record RequestedDefinition(
     /// <param name="json">The body, which is strict JSON already.</param>
     /// <param name="stored">The table's current definition; null for a new table.</param>
     /// <param name="requested">What was read.</param>
+    /// <param name="reader">A reader of the body that has taken further members; null for none.</param>
     /// <returns>The validation error; null if there is none.</returns>
     public static ValidationError? Read(
         string table,
         JsonElement json,
         TableDefinition? stored,
-        out RequestedDefinition requested
+        out RequestedDefinition requested,
+        ObjectReader? reader = null
     )
     {
         requested = None;
-        if (DefinitionReader.Read(table, json, out var definition) is { } malformed)
+        if (DefinitionReader.Read(table, reader ?? new(json, inTextOrder: true), out var definition) is { } malformed)
         {
             return malformed;
         }

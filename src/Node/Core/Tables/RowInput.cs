@@ -111,7 +111,7 @@ internal static class RowInput
         for (var at = 0; at < specified.Length; at++)
         {
             var column = definition.Columns[at];
-            if (specified[at].ValueKind == JsonValueKind.Undefined && column is { Nullable: false, Default: null })
+            if (specified[at].ValueKind == JsonValueKind.Undefined && column.MustBeGiven)
             {
                 return new ValidationError(
                     JsonPaths.Member("", column.Name),

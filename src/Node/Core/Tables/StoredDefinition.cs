@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -16,6 +17,9 @@ internal static class StoredDefinition
 
     /// <summary>The member for <see cref="TableDefinition.ChangedDefaults"/>, which no read of a row needs.</summary>
     public const string Changed = "changedDefaults";
+
+    public const string Former = "formerColumns";
+    public const string Ensured = "ensured";
 
     /// <summary>Reads a stored definition.</summary>
     public static TableDefinition Read(ReadOnlyMemory<byte> stored)
@@ -41,8 +45,19 @@ internal static class StoredDefinition
             ChangedDefaults = root.TryGetProperty(Changed, out var changed)
                 ? [.. changed.EnumerateArray().Select(ReadColumn)]
                 : [],
+            FormerColumns = root.TryGetProperty(Former, out var former)
+                ? [.. former.EnumerateArray().Select(ReadFormer)]
+                : [],
+            IsEnsured = root.TryGetProperty(Ensured, out _),
         };
     }
+
+    private static FormerColumn ReadFormer(JsonElement column) =>
+        new(
+            column.GetProperty("name").GetString()!,
+            (ValueKinds)column.GetProperty("values").GetByte(),
+            column.GetProperty("omitted").GetBoolean()
+        );
 
     private static Column ReadColumn(JsonElement column)
     {

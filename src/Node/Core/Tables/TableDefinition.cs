@@ -77,6 +77,11 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// </summary>
     public ImmutableArray<Column> ChangedDefaults { get; init; } = [];
 
+    public ImmutableArray<FormerColumn> FormerColumns { get; init; } = [];
+
+    /// <summary>Whether it was ensured in this cluster, so that no whole definition narrows it by accident.</summary>
+    public bool IsEnsured { get; init; }
+
     /// <summary>The maximum number of columns.</summary>
     public const int MaxColumns = 1000;
 
@@ -124,6 +129,10 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
 
     /// <summary>The index of a column; negative if there is none of this name.</summary>
     public int IndexOf(string column) => _indexes.TryGetValue(column, out var at) ? at : -1;
+
+    public Column? Find(string column) => IndexOf(column) is >= 0 and var at ? Columns[at] : null;
+
+    public FormerColumn? FindFormer(string column) => FormerColumns.FirstOrDefault(former => former.Name == column);
 
     /// <summary>The type of a column; any, if there is none of this name.</summary>
     public ColumnKind TypeOf(string column) => IndexOf(column) is >= 0 and var at ? Columns[at].Type : ColumnKind.Any;

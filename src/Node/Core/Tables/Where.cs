@@ -13,6 +13,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// age:gt:30              a number column: the value is JSON
 /// name:eq:Ann            a string column: the value is text, or a JSON string if it has double quotes
 /// tag:eq:5               a column of any type, or a table without columns: it matches both 5 and "5"
+/// at:ge:2030-01-31       a column of times: a date is its midnight in UTC
 /// name:eq:null           null, in every type of column
 /// address.city:eq:Rome   dots lead into objects
 /// </code>
@@ -71,7 +72,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             }
         }
 
-        if (ReadOperand(type, out var operand) is { } wrong)
+        var date = Text is ['"', .. var quoted, '"'] ? quoted : Text;
+        var isDate = type == ColumnKind.Time && date is [_, _, _, _, '-', _, _, '-', _, _];
+        var complete = isDate ? this with { Text = $"{date}T00:00:00Z" } : this;
+        if (complete.ReadOperand(type, out var operand) is { } wrong)
         {
             return new ValidationError(Column, $"is compared with '{Text}', which {wrong}");
         }
@@ -87,11 +91,12 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         // space as text with its quotes.
         var isPaddedString = type == ColumnKind.Any && !Text.StartsWith('"') && Text.TrimStart().StartsWith('"');
         var isNewSyntax = path.Length > 0 || (matchesText && canOnlyBeText) || isPaddedString;
+        var format = isNewSyntax ? EntryFormats.OfSubscriptionOptions : EntryFormats.OfSubscriptions;
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
         bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Quote(Text) : null)
         {
             Path = [.. path.Select(Encoding.UTF8.GetBytes)],
-            EntryFormat = isNewSyntax ? EntryFormats.OfSubscriptionOptions : EntryFormats.OfSubscriptions,
+            EntryFormat = isDate ? EntryFormats.OfDateFilters : format,
         };
         return null;
     }

@@ -37,6 +37,7 @@ internal sealed record NodeBody(
         string[] TooSlowMembers,
     [Described("The routes and background tasks that have most recently met a bug, since its start.")]
         InternalErrorBody[] InternalErrors,
+    [Described("The first 100 indexes that have failed, each as TABLE/INDEX.")] string[] FailedIndexes,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
     [Described("The certificate that it presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]

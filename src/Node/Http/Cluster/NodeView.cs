@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Http;
 
@@ -84,6 +85,7 @@ internal static class NodeView
                 api.Failures.ReadRecent(),
                 static error => new InternalErrorBody(error.Source, error.Reason, error.At, error.Count)
             ),
+            FailedIndexes: ReadFailedIndexes(api),
             Copies: ReadReplica(api),
             Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(
@@ -110,6 +112,13 @@ internal static class NodeView
                 option => OptionRedaction.Redact(option.Name, option.Value)
             )
         );
+    }
+
+    private static string[] ReadFailedIndexes(HttpServices api)
+    {
+        using var rows = api.Store.Read();
+        var failed = TableIndex.All(rows).Where(static each => each.Index.State == IndexState.Failed);
+        return [.. failed.Take(100).Select(static each => $"{each.Table}/{each.Index.Name}")];
     }
 
     private static BudgetBody ToBody(MemoryBudget pool) =>

@@ -30,10 +30,13 @@ internal static class IndexEndpoint
             : ReadPath.RunAsync(call, new IndexLookup(table, name: null) { Revision = revision });
     }
 
-    public static ValueTask GetAsync(Call call) =>
-        Read(call, call.KeyText, out var table, out var name) is { } problem
+    public static ValueTask GetAsync(Call call)
+    {
+        var flagProblem = call.Query.TakeFlag("duplicates", out var searches);
+        return (Read(call, call.KeyText, out var table, out var name) ?? flagProblem) is { } problem
             ? call.RejectAsync(problem)
-            : ReadPath.RunAsync(call, new IndexLookup(table, name));
+            : ReadPath.RunAsync(call, searches ? new DuplicateSearch(table, name) : new IndexLookup(table, name));
+    }
 
     /// <summary>Compares an index with its table's rows. It is a POST, but changes nothing.</summary>
     public static ValueTask VerifyAsync(Call call)
@@ -74,7 +77,13 @@ internal static class IndexEndpoint
     public static ValueTask WriteResponseAsync(Call call, IndexFound found)
     {
         call.SetHeaders(found.IsNew ? StatusCodes.Status201Created : StatusCodes.Status200OK, found.Revision);
-        return call.EndJsonAsync(BodyOf(call, found.Item), ResponseJson.Default.IndexBody);
+        return call.EndJsonAsync(
+            BodyOf(call, found.Item) with
+            {
+                DuplicateGroups = found.DuplicateGroups,
+            },
+            ResponseJson.Default.IndexBody
+        );
     }
 
     public static ValueTask WriteResponseAsync(Call call, IndexesListed listed)
@@ -105,18 +114,7 @@ internal static class IndexEndpoint
     private static Problem? ReadBody(JsonElement json, string table, string name, out Operation.DefineIndex define)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
-        var columns = reader.List<string>("columns", min: 1, TableIndex.MaxColumns, ObjectReader.ParseText);
-        define = new(table, name, columns, reader.Flag("unique"));
-        reader.End();
-        if (columns.IsEmpty)
-        {
-            reader.Fail(new ValidationError("columns", "is missing"));
-        }
-        else if (columns.Distinct().Count() < columns.Length)
-        {
-            reader.Fail(new ValidationError("columns", "has a column twice"));
-        }
-
+        define = IndexChecks.Read(reader, table, name);
         return reader.Fault is { } fault ? Rejections.OfInput(fault) : null;
     }
 
@@ -139,7 +137,11 @@ internal static class IndexEndpoint
             size.Rows,
             size.Bytes,
             index.State == IndexState.Failed ? index.Error : null,
-            showsKeys ? [.. index.Duplicates.Select(static key => Encoding.UTF8.GetString(key))] : null
+            showsKeys ? [.. index.Duplicates.Select(static key => Encoding.UTF8.GetString(key))] : null,
+            DuplicateGroups: null,
+            index.State == IndexState.Failed
+                ? ["the index has failed, so it serves no read and rejects no duplicate"]
+                : null
         );
     }
 }
@@ -154,7 +156,10 @@ internal sealed record IndexBody(
     [Described("The bytes of its entries.")] long Bytes,
     [Described("Why it failed.")] string? Error,
     [Described("For administrators: the keys of two rows with the same values, if it failed for that reason.")]
-        IReadOnlyList<string>? Duplicates
+        IReadOnlyList<string>? Duplicates,
+    [Described("With duplicates=true: about 1,000 keys at most, grouped by their rows' values.")]
+        string[][]? DuplicateGroups,
+    IReadOnlyList<string>? Warnings
 );
 
 [Described("The indexes of a table, by name.", Name = "Indexes")]

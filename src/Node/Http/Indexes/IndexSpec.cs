@@ -12,6 +12,16 @@ internal static class IndexSpec
 {
     private static readonly Parameter _name = InPath("index", Text, "The index's name, which has a table's form.");
 
+    public static Field[] Members =>
+        [
+            Required(
+                "columns",
+                ArrayOf(Text).AtMost(TableIndex.MaxColumns),
+                "Columns of type string, number or boolean, in the order in which they sort."
+            ),
+            Optional("unique", Bool, "No two rows may have the same values, unless one of those is null."),
+        ];
+
     private static Body OneIndex => Body.Json(ResponseJson.Default.IndexBody);
 
     public static EndpointSpec List() =>
@@ -32,7 +42,13 @@ internal static class IndexSpec
     public static EndpointSpec Get() =>
         new("getIndex", "Returns an index, with its state and size.")
         {
-            Parameters = [CommonSpec.TableName, _name, .. RequestHeaders.OfReads],
+            Parameters =
+            [
+                CommonSpec.TableName,
+                _name,
+                InQuery("duplicates", Bool, "For administrators: reads all rows, and adds duplicateGroups."),
+                .. RequestHeaders.OfReads,
+            ],
             Responses = [new(200, "The index.", OneIndex)],
             Problems = [TableAbsent, NoSuchIndex],
         };
@@ -41,16 +57,7 @@ internal static class IndexSpec
         new("putIndex", "Creates an index, which is then built while writes go on.")
         {
             Parameters = [CommonSpec.TableName, _name, .. RequestHeaders.OfWrites],
-            Body = Body.Json(
-                ObjectOf(
-                    Required(
-                        "columns",
-                        ArrayOf(Text).AtMost(TableIndex.MaxColumns),
-                        "Columns of type string, number or boolean, in the order in which they sort."
-                    ),
-                    Optional("unique", Bool, "No two rows may have the same values, unless one of those is null.")
-                )
-            ),
+            Body = Body.Json(ObjectOf(Members)),
             Responses =
             [
                 new(201, "The index is new.", OneIndex, Replayed),

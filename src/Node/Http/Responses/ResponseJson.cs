@@ -22,6 +22,7 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(TableDefinedBody))]
 [JsonSerializable(typeof(IndexBody))]
 [JsonSerializable(typeof(IndexListBody))]
+[JsonSerializable(typeof(TableEnsuredBody))]
 [JsonSerializable(typeof(IndexVerifiedBody))]
 [JsonSerializable(typeof(ClusterBody))]
 [JsonSerializable(typeof(ClusterNodesBody))]

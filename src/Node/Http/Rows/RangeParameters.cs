@@ -40,10 +40,10 @@ internal static class RangeParameters
     /// <summary>Reads the query.</summary>
     /// <param name="query">The request's parameters.</param>
     /// <param name="table">The table to read.</param>
-    /// <param name="history">The cluster's history, to which a page token must belong.</param>
+    /// <param name="history">The cluster's history, or null to leave <see cref="Bind"/> to the caller.</param>
     /// <param name="range">The parsed query.</param>
     /// <returns>The error; null if it is valid.</returns>
-    public static Problem? Read(in QueryParameters query, string table, History history, out RangeQuery range)
+    public static Problem? Read(in QueryParameters query, string table, History? history, out RangeQuery range)
     {
         range = new RangeQuery();
         var keys = false;
@@ -88,17 +88,27 @@ internal static class RangeParameters
             CountOnly = count,
             Descending = descending,
             Revision = revision,
+        };
+        return history is { } known ? Bind(ref range, known) : null;
+    }
+
+    /// <summary>Ties a query's page tokens to the cluster's history, and checks the token that it has.</summary>
+    public static Problem? Bind(ref RangeQuery range, History history)
+    {
+        var source = range.Index is null ? range.Table : $"{range.Table}:{range.Index}";
+        range = range with
+        {
             Hash = HashOf(
-                index is null ? table : $"{table}:{index}",
-                filters,
-                keyRange,
-                keys,
-                descending,
-                revision,
+                source,
+                range.Filters,
+                range.Range,
+                range.KeysOnly,
+                range.Descending,
+                range.Revision,
                 history
             ),
         };
-        return after is { } page && !range.Accepts(page)
+        return range.After is { } page && !range.Accepts(page)
             ? Problem.Malformed(
                 "after",
                 "after is a page token of another query: repeat the query it came from, limit aside"

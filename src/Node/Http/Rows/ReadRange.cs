@@ -12,14 +12,22 @@ namespace RaftCluster.Node.Http;
 /// query, and <c>ReadPath</c> calls <c>WriteResponseAsync</c> with a view (a snapshot of the rows) once this node is
 /// fresh enough. Every path from there must dispose that view.
 /// </summary>
-internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
+internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
 {
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
         RangeQuery query = new();
-        problem ??= RangeParameters.Read(in call.Query, table, call.Api.SessionHistory.Current, out query);
+
+        // A node on a new disk learns its history only while the read waits at the gate.
+        var knowsHistory = call.Api.Consensus.SessionOrigin is not null;
+        problem ??= RangeParameters.Read(
+            in call.Query,
+            table,
+            knowsHistory ? call.Api.SessionHistory.Current : null,
+            out query
+        );
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;
@@ -27,7 +35,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(
                 call,
-                new ReadRange(query)
+                new ReadRange(query, knowsHistory)
                 {
                     // A later page is read at the revision of the first, which its page token ("after") carries.
                     Revision = query.After?.Revision ?? query.Revision,
@@ -41,6 +49,12 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
 
     public override ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
+        if (!isBound && RangeParameters.Bind(ref rangeQuery, call.Api.SessionHistory.Current) is { } foreign)
+        {
+            view.Dispose();
+            return call.RejectAsync(foreign);
+        }
+
         if (RequestRouter.Leaderless(call.Api, rangeQuery.Table) is { } leaderless)
         {
             view.Dispose();

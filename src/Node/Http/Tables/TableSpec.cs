@@ -1,4 +1,5 @@
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http.Indexes;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Versions;
@@ -169,6 +170,11 @@ internal static class TableSpec
             ObjectOf(
                 Required("name", Text),
                 Optional("builtIn", Exactly(true)),
+                Optional(
+                    "ensured",
+                    Exactly(true),
+                    "A PUT that drops or narrows columns needs If-Match with a revision."
+                ),
                 Optional("revision", Long),
                 Optional("created", Long),
                 Optional("version", Long),
@@ -279,12 +285,38 @@ internal static class TableSpec
             Problems = [TableConflict, NotSupported, DiskFull],
         };
 
+    public static EndpointSpec Ensure()
+    {
+        var ensured = Body.Json(ResponseJson.Default.TableEnsuredBody);
+        var index = Named("NamedIndex", ObjectOf([Required("name", Text), .. IndexSpec.Members]));
+        return new("ensureTable", "Creates a table, or adds the columns and indexes that it lacks.")
+        {
+            Description =
+                "It widens columns and raises quotas, and never drops, narrows or erases. Only a change needs the role "
+                + "admin. A contradiction or a failed index gets 409. The request is always safe to repeat.",
+            Parameters =
+            [
+                CommonSpec.TableName,
+                InQuery("dry-run", Bool, "Lists the changes, and makes none."),
+                .. RequestHeaders.OfReads.Union(RequestHeaders.OfWrites),
+            ],
+            Body = Body.Json(Named("TableSchema", AllOf(_definition, ObjectOf(Optional("indexes", ArrayOf(index)))))),
+            Responses =
+            [
+                new(201, "The table is new.", ensured),
+                new(200, "The table existed, or this was a dry run.", ensured),
+                new(202, "An index is still being built.", ensured),
+            ],
+            Problems = [TableAbsent, TableConflict, NotSupported, DiskFull],
+        };
+    }
+
     public static EndpointSpec PutColumn() =>
         new("putColumn", "Adds a column to a table, or changes one.")
         {
             Description =
-                "The rules are those of a definition, except that a new column never shows the values of a dropped "
-                + "one: they are erased first. Conditions are about the table's definition.",
+                "The rules are those of a definition, except that the values of a column that was dropped by DELETE "
+                + "are erased first. Conditions are about the table's definition.",
             Parameters = _ofColumn,
             Body = Body.Json(Named("ColumnSettings", ObjectOf([Optional("name", Text), .. _columnMembers]))),
             Responses = [Changed(201, "The column is new."), Changed(200, "It was changed."), CommonSpec.Accepted],

@@ -36,6 +36,12 @@ internal static class WriteColumn
     {
         RowResponses.SetWritten(call, changed.Revision, changed.Table.Version, existed: true);
         call.Response.StatusCode = changed.IsNew ? StatusCodes.Status201Created : StatusCodes.Status200OK;
+        if (changed.Warning is { } warning)
+        {
+            // The body can't carry it, because a caller may send that back as a definition.
+            call.Response.Headers.Warning = $"299 - \"{warning}\"";
+        }
+
         call.Response.ContentType = "application/json";
         return call.EndAsync(TableWriter.One(changed.Table));
     }

@@ -81,6 +81,10 @@ internal static class StorageSeries
         "raftcluster_range_deletes_pending",
         "Range deletes and drops whose rows are not moved into history yet."
     );
+    public static readonly SeriesDefinition FailedIndexes = _all.Gauge(
+        "raftcluster_failed_indexes",
+        "Number of indexes that have failed. They serve no reads, and reject no duplicates."
+    );
     public static readonly SeriesDefinition StoreCache = _all.Gauge(
         "raftcluster_rocksdb_block_cache_bytes",
         "Memory used by the block cache."

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Operations.Metrics;
 
@@ -13,6 +14,10 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
             writer.Set(Series.Revision, rows.Position.Revision);
             writer.Set(Series.OldestRevision, rows.OldestRevision);
             writer.Set(Series.Tables, rows.Tables().Count);
+            writer.Set(
+                StorageSeries.FailedIndexes,
+                TableIndex.All(rows).Count(static each => each.Index.State == IndexState.Failed)
+            );
             writer.Set(Series.Leases, rows.SizeOf(SystemTables.Leases).Rows);
             writer.Set(Series.Locks, rows.SizeOf(SystemTables.Locks).Rows);
         }

@@ -30,8 +30,8 @@ internal sealed record AdvertisedTable(
 
     /// <summary>
     /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
-    /// cached. Two local fields are left out. <c>IsHeld</c> only blocks writes at this site while it catches up.
-    /// <c>ChangedDefaults</c> is needed only where columns are changed, and older releases would reject it.
+    /// cached. Local fields are left out. <c>IsHeld</c> only blocks writes at this site while it catches up.
+    /// The others are needed only where columns are changed, and older releases would reject them.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>
         _texts.GetValue(
@@ -43,6 +43,8 @@ internal sealed record AdvertisedTable(
                         {
                             Sharing = source.Sharing with { IsHeld = false },
                             ChangedDefaults = [],
+                            FormerColumns = [],
+                            IsEnsured = false,
                         }
                     )
                 )

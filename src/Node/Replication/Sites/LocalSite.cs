@@ -102,6 +102,14 @@ internal sealed partial record LocalSite(
         CancellationToken stop
     )
     {
+        // This site can't tell how the owner has lost a column, so it never takes one for dropped.
+        definition = definition with
+        {
+            IsEnsured = known is { Definition.IsEnsured: true },
+            FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
+                ? FormerColumn.After(known?.Definition, definition, named: null)
+                : [],
+        };
         var put = new Operation.Put(
             SystemTables.Tables,
             Encoding.UTF8.GetBytes(table),

@@ -414,4 +414,45 @@ public sealed class IndexTests
         Assert.DoesNotContain("\"$index", feed.Text, StringComparison.Ordinal);
         Assert.Equal(!query.Contains('$'), feed.Text.Contains("\"key\":\"a\"", StringComparison.Ordinal));
     }
+
+    [Theory, InlineData("asc", "r0007 r0107", "r0207"), InlineData("desc", "r0207 r0107", "r0007")]
+    public async Task Leading_column_finds_few_rows_in_the_order_of_their_keys(string order, string first, string rest)
+    {
+        await using var node = await StartAsync();
+        await node.IndexAsync("i", unique: false, "s", "n");
+        await node.FillAsync("r", 300, at => $$"""{"s":"s{{at % 100}}","n":{{-at}}}""");
+        var query = $"where=s:eq:s7&order={order}&limit=2";
+
+        var page = await node.GetAsync($"/v1/tables/t/rows?{query}");
+
+        Assert.Equal((first, "3"), (string.Join(' ', page.Keys()), page["Raft-Scanned"]));
+        Assert.Equal(rest, await node.KeysAsync($"{query}&after={page.Json.GetProperty("next")}"));
+    }
+
+    [Theory, InlineData(7, null), InlineData(8, "then[1]")]
+    public async Task Violation_names_its_operation_once_all_nodes_do_so(byte format, string? field)
+    {
+        await using var node = await StartAsync();
+        node.Consensus.EntryFormat = format;
+        await node.IndexAsync("u", unique: true, "u");
+        await node.RowAsync("a", """{"u":"x"}""");
+
+        var answer = await node.TransactAsync(PutOf("b", "{}"), PutOf("c", """{"u":"x"}"""), PutOf("d", "{}"));
+
+        Assert.Equal(("unique-violation", field), (answer.Code, answer.Field));
+    }
+
+    [Theory, InlineData(""), InlineData("&index=at")]
+    public async Task Date_in_a_filter_is_its_midnight_in_utc(string index)
+    {
+        await using var node = await StartAsync();
+        await node.SendAsync("PUT", "/v1/tables/t/columns/at", """{"type":"string","format":"date-time"}""");
+        await node.IndexAsync("at", unique: false, "at");
+        await node.RowAsync("a", """{"at":"2027-03-01T00:59:59+01:00"}""");
+        await node.RowAsync("b", """{"at":"2027-03-01T00:00:00Z"}""");
+
+        Assert.Equal("b", await node.KeysAsync($"where=at:ge:2027-03-01{index}"));
+        Assert.Equal(400, (await node.SendAsync("PUT", "/v1/tables/t/rows/c", """{"at":"2027-03-01"}""")).Status);
+        Assert.Equal(400, (await node.GetAsync($"/v1/tables/t/rows?where=at:ge:2027-02-30{index}")).Status);
+    }
 }

@@ -32,7 +32,7 @@ public sealed class TimeColumnTests
 
     [Theory]
     [InlineData("2026-03-01T10:00:00", "without an offset")]
-    [InlineData("2026-03-01", "RFC 3339")]
+    [InlineData("2026-03", "RFC 3339")]
     [InlineData("", "RFC 3339")]
     [InlineData("2026-02-30T10:00:00Z", "does not exist")]
     [InlineData("0001-01-01T00:00:00+01:00", "years 1 to 9999")]

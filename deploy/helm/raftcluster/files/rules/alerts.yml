@@ -234,6 +234,14 @@ groups:
         annotations:
           summary: '{{ $labels.job }} rejects writes because too many are pending'
           runbook: docs/runbooks/RaftClusterOverloaded.md
+      - alert: RaftClusterIndexFailed
+        expr: 'max by (job) (raftcluster_failed_indexes) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} has an index that has failed'
+          runbook: docs/runbooks/RaftClusterIndexFailed.md
       - alert: RaftClusterIdempotencyKeysFull
         expr: 'raftcluster_idempotency_keys >= raftcluster_idempotency_keys_limit'
         for: 10m

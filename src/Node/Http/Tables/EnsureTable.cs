@@ -1,0 +1,88 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Http;
+
+/// <summary><c>POST /v1/tables/{table}/ensure</c>: creates a table, or adds what it lacks.</summary>
+internal static class EnsureTable
+{
+    public static async ValueTask PostAsync(Call call)
+    {
+        var isDryRun = false;
+        var problem =
+            TablePath.ReadForWriting(call, out var table)
+            ?? call.Query.TakeFlag("dry-run", out isDryRun)
+            ?? call.Query.RejectUnknown("dry-run")
+            ?? CheckTarget(call, table);
+        JsonRequest? request = null;
+        if (problem is null)
+        {
+            (problem, request) = await JsonRequest.ReadAsync(call, WriteTable.MaxBodyLength, JsonRequest.Types);
+        }
+
+        using (request)
+        {
+            if (problem is not null)
+            {
+                await call.RejectAsync(problem);
+                return;
+            }
+
+            (call.IsIdempotent, call.OnlyReads) = (true, isDryRun);
+            await (
+                WantedTable.Read(table, request!.Json, TableChecks.Stored(call, table), out var wanted) is { } fault
+                    ? call.RejectAsync(Rejections.OfInput(fault))
+                    : ReadPath.RunAsync(call, new TableEnsure(wanted, isDryRun, request.Body))
+            );
+        }
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, TableEnsured ensured)
+    {
+        var status = ensured switch
+        {
+            { Building.Count: > 0 } => StatusCodes.Status202Accepted,
+            { IsCreated: true } => StatusCodes.Status201Created,
+            _ => StatusCodes.Status200OK,
+        };
+        call.SetHeaders(status, ensured.Revision);
+        var changes = ensured.Changes.Select(static change => new SchemaChangeBody(change.Kind, change.Name));
+        var body = new TableEnsuredBody(
+            ensured.Revision,
+            [.. changes],
+            ensured.Kept,
+            ensured.Warnings,
+            ensured.Building
+        );
+        return call.EndJsonAsync(body, ResponseJson.Default.TableEnsuredBody);
+    }
+
+    private static Problem? CheckTarget(Call call, string table) =>
+        (table, call.Options.Condition) switch
+        {
+            (TableNames.KeyValue, _) => Problem.Malformed("table", "kv always exists, and has no columns or indexes"),
+            (_, { } header) => Problem.Malformed(header, $"{header} does not go with ensure, which suits any revision"),
+            _ => null,
+        };
+}
+
+[Described("The table has the columns and indexes.", Name = "TableEnsured")]
+internal sealed record TableEnsuredBody(
+    [Described("The cluster's revision at which that was so.")] long Revision,
+    [Described("The changes that this request has made, or that a dry run would make.")]
+        IReadOnlyList<SchemaChangeBody> Changes,
+    [Described("The settings for which the table keeps other values.")] IReadOnlyList<string> Kept,
+    IReadOnlyList<string> Warnings,
+    [Described("The indexes that are not ready yet. Repeat the request until there is none.")]
+        IReadOnlyList<string> Building
+);
+
+[Described("One change of an ensure.", Name = "SchemaChange")]
+internal sealed record SchemaChangeBody(
+    [Described(
+        "table-created, table-protected, column-added, column-widened, quota-raised, index-created or index-rebuilt."
+    )]
+        string Kind,
+    [Described("The table, column, quota or index.")] string Name
+);
