@@ -19,7 +19,7 @@ export async function startApp (sample, { port = 0, tls = false, lifetime = 300 
 
   // An administrator does this once. The cluster stores nothing for each user.
   const { tables, rules, limits } = JSON.parse(readFileSync(pathOf('setup.json'), 'utf8'))
-  for (const [name, table] of Object.entries(tables)) await cluster.request('PUT', `/v1/tables/${name}`, table)
+  for (const [name, table] of Object.entries(tables)) await cluster.request('POST', `/v1/tables/${name}/ensure`, table)
   await cluster.request('PUT', '/v1/issuers/sample', { issuer, audience: AUDIENCE, rules, limits })
 
   const files = new Map([

@@ -30,8 +30,8 @@ if (!await TryAsync(() => list.OpenAsync(isOnline)))
 if (isOnline)
 {
     // A real app leaves this to whoever runs the cluster.
-    var patiently = new WriteOptions { Patience = TimeSpan.FromSeconds(node is null ? 10 : 60) };
-    await TryAsync(() => client.Tables.DefineAsync("tasks", Job.Definition, patiently));
+    var patiently = new EnsureOptions { Patience = TimeSpan.FromSeconds(node is null ? 10 : 60) };
+    await TryAsync(() => client.Tables.EnsureSchemaAsync("tasks", Job.Definition, patiently));
 }
 
 Console.WriteLine(TaskList.Help);

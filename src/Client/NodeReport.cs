@@ -65,6 +65,9 @@ public sealed record NodeReport
     /// <summary>The routes and background tasks that have most recently met a bug; null from an older node.</summary>
     public IReadOnlyList<InternalErrorInfo>? InternalErrors { get; init; }
 
+    /// <summary>The first indexes that have failed, each as <c>TABLE/INDEX</c>; null from an older node.</summary>
+    public IReadOnlyList<string>? FailedIndexes { get; init; }
+
     /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 

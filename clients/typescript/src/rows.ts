@@ -1,12 +1,16 @@
 import { type Call, jsonOf, type Query, type Reply, segment, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
+import { backoff, sleep } from './calls/time.js'
 import { hasCode } from './errors.js'
 import { type Filter, filterText, operand } from './filters.js'
-import { Indexes } from './indexes.js'
+import { type IndexDefinition, Indexes } from './indexes.js'
 import { duration, json, read, type ReadOptions, write, type WriteOptions } from './options.js'
 import type { Schemas } from './schemas.js'
 import { RowSteps } from './steps.js'
+
+/** A table's definition with its indexes. */
+export type TableSchema<T> = Schemas['Definition'] & { indexes?: readonly (IndexDefinition<T> & { name: string })[] }
 
 export interface Row<T> {
   key: string
@@ -158,6 +162,26 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     this.#path = path
     this.#dates = dates
     this.indexes = new Indexes(dispatcher, `${path}/indexes`)
+  }
+
+  /**
+   * Creates the table, or adds the columns and indexes that it lacks, and waits until those are built. It never drops,
+   * narrows or erases, so call it at each start. A contradiction or a failed index throws `table-conflict`.
+   */
+  async ensure(
+    schema: TableSchema<T> = {}, options: WriteOptions & { dryRun?: boolean } = {},
+  ): Promise<Schemas['TableEnsured']> {
+    const content = { ...json(schema), query: { 'dry-run': options.dryRun ? 'true' : undefined } }
+    const path = `${this.#path}/ensure`
+    const send = () => this.dispatcher.json<Schemas['TableEnsured']>(write('POST', path, options, content))
+    let result = await send()
+    for (let round = 0; result.building.length > 0 && !options.dryRun; round++) {
+      await sleep(backoff(round), options.signal)
+      const next = await send()
+      const warnings = [...new Set([...result.warnings, ...next.warnings])]
+      result = { ...next, changes: [...result.changes, ...next.changes], warnings }
+    }
+    return result
   }
 
   /** Creates the table, or replaces its definition. */

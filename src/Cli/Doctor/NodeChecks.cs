@@ -44,6 +44,7 @@ internal static class NodeChecks
             .. Elections(node),
             .. Rollback(node),
             .. InternalErrors(node),
+            .. FailedIndexes(node),
             .. Retention(node),
             .. Certificate(node),
             .. BackupChecks.Of(node),
@@ -315,6 +316,17 @@ internal static class NodeChecks
                 : new Finding(Severity.Good, "elections", node.Name, message);
         }
     }
+
+    // All nodes have the same indexes, so one report is enough.
+    private static IEnumerable<Finding> FailedIndexes(ExaminedNode node) =>
+        from index in node.View.Status?.Role == "leader" ? node.Report?.FailedIndexes ?? [] : []
+        select new Finding(
+            Severity.Warning,
+            "indexes",
+            Node: null,
+            $"the index {index} has failed: it serves no reads, and rejects no duplicates",
+            "Mend the rows and create it again, or drop it. See docs/runbooks/RaftClusterIndexFailed.md."
+        );
 
     private static IEnumerable<Finding> Retention(ExaminedNode node)
     {

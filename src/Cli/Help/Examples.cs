@@ -46,6 +46,11 @@ internal static class Examples
             "raftctl table create kv --max-bytes 1073741824 --or-change",
             "raftctl table create carts --leaderless",
         ],
+        ["table ensure"] =
+        [
+            "raftctl table ensure users -c name:string -c 'email:string?' --unique email",
+            "raftctl table ensure orders -c customer:string -c total:number --index top:customer,total --dry-run",
+        ],
         ["table get"] = ["raftctl table get users", "raftctl table get users --at 2030-01-31T14:04:00+01:00"],
         ["table add-column"] =
         [
@@ -61,6 +66,7 @@ internal static class Examples
         ],
         ["index list"] = ["raftctl index list orders"],
         ["index verify"] = ["raftctl index verify orders by-customer"],
+        ["index duplicates"] = ["raftctl index duplicates users email"],
         ["index drop"] = ["raftctl index drop orders by-customer"],
         ["table list"] = ["raftctl table list"],
         ["table share"] =

@@ -213,6 +213,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(TableDefinition))]
 [JsonSerializable(typeof(IndexInfo))]
 [JsonSerializable(typeof(IndexVerification))]
+[JsonSerializable(typeof(EnsureResult))]
 [JsonSerializable(typeof(IndexLine))]
 [JsonSerializable(typeof(TableCopy))]
 [JsonSerializable(typeof(TablePlacement))]

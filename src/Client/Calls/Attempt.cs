@@ -80,6 +80,9 @@ internal sealed record ResponseHeaders(
     /// <summary>How many other versions the row has, from concurrent writes that are not resolved yet.</summary>
     internal int Conflicts { get; init; }
 
+    /// <summary>The text of the header <c>Warning</c>.</summary>
+    internal string? Warning { get; init; }
+
     /// <summary>The rows that the node read for a list.</summary>
     internal long? Scanned { get; init; }
 

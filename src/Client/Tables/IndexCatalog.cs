@@ -152,6 +152,20 @@ public class IndexCatalog
         return Body(await _dispatcher.SendAsync(call, cancellation), ClientJson.Default.IndexVerification);
     }
 
+    /// <summary>Returns about 1,000 keys of the rows that fail a unique index, grouped by equal values.</summary>
+    /// <inheritdoc cref="VerifyAsync"/>
+    public virtual async Task<IReadOnlyList<IReadOnlyList<string>>> FindDuplicatesAsync(
+        string name,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    )
+    {
+        var call = _requests.Read("index.duplicates", $"{PathOf(name)}?duplicates=true", options ?? _current);
+        var response = await _dispatcher.SendAsync(call with { SendsWaitHeader = false }, cancellation);
+        return Body(response, ClientJson.Default.DuplicatesBody).DuplicateGroups
+            ?? throw Requests.Malformed("a list of duplicates");
+    }
+
     /// <summary>Drops an index, and returns whether it existed. The rows stay.</summary>
     /// <param name="name">The index's name.</param>
     /// <param name="cancellation">Cancels the call.</param>

@@ -57,4 +57,6 @@ public sealed record IndexInfo(
 /// <param name="Extra">The entries without their row.</param>
 public sealed record IndexVerification(long Revision, long Rows, long Missing, long Extra);
 
+internal sealed record DuplicatesBody(string[][]? DuplicateGroups);
+
 internal sealed record IndexesBody(IReadOnlyList<IndexInfo>? Items);

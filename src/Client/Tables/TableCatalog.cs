@@ -5,9 +5,9 @@ namespace RaftCluster.Client;
 
 /// <summary>Creates, changes, lists and drops tables (<c>/v1/tables</c>).</summary>
 /// <remarks>
-/// There are three ways to define a table, and each creates a missing one. For an existing table, <c>DefineAsync</c>
-/// and <c>EnsureAsync</c> only add, <c>ApplyAsync</c> also overrides settings, and <c>ReplaceAsync</c> also drops what
-/// the definition lacks.
+/// A service calls <c>EnsureSchemaAsync</c> at each start. The other ways to define a table also create a missing one,
+/// but know no indexes. For an existing table, <c>DefineAsync</c> and <c>EnsureAsync</c> only add, <c>ApplyAsync</c>
+/// also overrides settings, and <c>ReplaceAsync</c> also drops what the definition lacks.
 /// </remarks>
 public partial class TableCatalog
 {
@@ -230,7 +230,7 @@ public partial class TableCatalog
             {
                 Replayed = replayed,
                 Kept = body.Kept ?? [],
-                Warnings = body.Warnings ?? [],
+                Warnings = body.Warnings ?? (response.Headers.Warning is { } warning ? [warning] : []),
             };
     }
 
@@ -407,6 +407,7 @@ public partial class TableCatalog
                 Name = null,
                 Revision = null,
                 Rows = null,
+                Ensured = null,
                 Bytes = null,
                 Key = definition.Key is KeySource.Given ? null : definition.Key,
             },

@@ -8,7 +8,16 @@ namespace RaftCluster.Client;
 public sealed record TableDefinition : IJsonOnDeserialized
 {
     /// <summary>The status properties that a node reports along with a definition.</summary>
-    internal static readonly string[] ReportedMembers = ["builtIn", "rows", "bytes", "revision", "created", "version"];
+    internal static readonly string[] ReportedMembers =
+    [
+        "builtIn",
+        "rows",
+        "bytes",
+        "revision",
+        "created",
+        "version",
+        "ensured",
+    ];
 
     /// <summary>
     /// Its name: a letter or <c>_</c>, then up to 127 letters, digits, and <c>_ . -</c>. Not sent to the node, because
@@ -50,6 +59,11 @@ public sealed record TableDefinition : IJsonOnDeserialized
     /// the empty prefix covers all other keys.
     /// </summary>
     public IReadOnlyDictionary<string, string>? Home { get; init; }
+
+    /// <summary>
+    /// True if a replacement that drops or narrows columns must name its revision. Not sent to the node.
+    /// </summary>
+    public bool? Ensured { get; init; }
 
     /// <summary>The number of rows; null if not reported. Not sent to the node.</summary>
     public long? Rows { get; init; }

@@ -19,6 +19,8 @@ namespace RaftCluster.Client;
 [JsonSerializable(typeof(TablesBody))]
 [JsonSerializable(typeof(IndexDefinition))]
 [JsonSerializable(typeof(IndexInfo))]
+[JsonSerializable(typeof(DuplicatesBody))]
+[JsonSerializable(typeof(EnsureResult))]
 [JsonSerializable(typeof(IndexesBody))]
 [JsonSerializable(typeof(IndexVerification))]
 [JsonSerializable(typeof(TableCopies))]

@@ -99,6 +99,7 @@ internal static class ResponseReader
             TimeLeft = Number(First(headers, "Raft-Ttl")) is { } left ? TimeSpan.FromMilliseconds(left) : null,
             Location = First(headers, "Location"),
             Copies = CopyCount.Read(First(headers, "Raft-Copies"), Number(First(headers, "Raft-Stand-Ins"))),
+            Warning = First(headers, "Warning")?.Split('"') is [_, var text, ..] ? text : null,
             Scanned = Number(First(headers, "Raft-Scanned")),
             Covers = First(headers, "Raft-Covers"),
             Context = First(headers, "Raft-Context"),

@@ -37,6 +37,7 @@ public sealed class DoctorTests
             { "behind", "lag", "Warning", "20000 entries behind" },
             { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
             { "rolled back", "rollback", "Warning", "has seen revisions which the cluster has lost" },
+            { "failed index", "indexes", "Warning", "the index t/i has failed" },
             { "bug", "errors", "Warning", "the background task 'index i of t' failed" },
             { "old bug", "errors", "Note", "(3 in all): check failed" },
             { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
@@ -311,6 +312,7 @@ public sealed class DoctorTests
             },
             LastWriteAt = ill == "began anew" && id != "n1" ? _now.AddDays(-5) : _now,
             LostPositionAt = ill == "rolled back" && third ? _now.AddHours(-1) : _now.AddDays(-2),
+            FailedIndexes = ill == "failed index" ? ["t/i"] : [],
             InternalErrors =
                 ill is "bug" or "old bug" && third
                     ? [new("background task 'index i of t'", "check failed", _now.AddHours(ill == "bug" ? 0 : -1), 3)]

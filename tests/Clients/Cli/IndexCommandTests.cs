@@ -50,9 +50,30 @@ public sealed class IndexCommandTests : IAsyncLifetime
         await RunAsync("index create users name name --unique", ExitCodes.Rejected);
         Assert.Contains("'a/2' and 'b/1'", _prompt.Error, StringComparison.Ordinal);
 
+        Assert.Equal("a/2\tb/1", await RunAsync("index duplicates users name"));
         await RunAsync("row delete users b/1");
         await RunAsync("index create users name name --unique");
         await RunAsync("""row put users c {"name":"Ada"}""", ExitCodes.Rejected);
+    }
+
+    [Fact]
+    public async Task Ensured_table_outlasts_an_older_deployment()
+    {
+        const string Ensure = "table ensure users -c email:string? --unique email --index top:name,logins";
+        Assert.StartsWith(
+            "column added: email (dry run)",
+            await RunAsync($"{Ensure} --dry-run"),
+            StringComparison.Ordinal
+        );
+        Assert.EndsWith("index created: email", await RunAsync(Ensure), StringComparison.Ordinal);
+        Assert.Equal("unchanged", await RunAsync(Ensure));
+        await RunAsync("index drop users email");
+
+        await RunAsync("table create users -c name:string -c logins:number=0 --or-change", ExitCodes.Rejected);
+
+        await RunAsync("table create users --max-rows 9 --or-change");
+        await RunAsync("table drop-column users email");
+        Assert.Contains("erased", _prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]

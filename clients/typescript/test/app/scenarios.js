@@ -86,6 +86,13 @@ async function indexes({ client, name }) {
   await orders.indexes.drop('number')
   equal((await orders.dropColumn('number')).columns.map(column => column.name), ['customer', 'placed'])
   equal((await orders.indexes.list()).map(index => index.name), ['newest'])
+
+  const paid = { name: 'paid', type: 'boolean', default: false }
+  const wider = { columns: [paid], indexes: [{ name: 'paid', columns: ['paid'] }] }
+  const kindsOf = async options => (await orders.ensure(wider, options)).changes.map(change => change.kind)
+  const kinds = ['column-added', 'table-protected', 'index-created']
+  equal([await kindsOf({ dryRun: true }), await kindsOf(), await kindsOf()], [kinds, kinds, []])
+  equal(await codeOf(orders.ensure({ columns: [{ name: 'paid', type: 'string' }] })), 'table-conflict')
 }
 
 async function locks({ client, name }) {

@@ -373,6 +373,7 @@ internal static class ShareCommand
             change,
             new WriteOptions(),
             review: null,
+            replacesColumns: false,
             context.Cancellation
         );
         return changed is DefineResult.Defined

@@ -24,7 +24,7 @@ internal static class DroppedColumns
 
         await context.Terminal.Error.WriteLineAsync(
             $"raftctl: this drops the columns that it does not name: {RowText.Printable(dropped)}. "
-                + "'raftctl table add-column' adds one and keeps the others."
+                + "'raftctl table ensure' and 'table add-column' keep them."
         );
         if (asks)
         {

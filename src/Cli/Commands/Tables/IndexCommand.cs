@@ -54,6 +54,14 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
                 },
                 VerifyAsync
             ),
+            Complete(
+                new("duplicates", "Lists the keys of rows that fail a unique index, one line for each value.")
+                {
+                    _table,
+                    _name,
+                },
+                ListDuplicatesAsync
+            ),
             Complete(new("drop", "Drops an index. The rows stay.") { _table, _name }, DropAsync),
         };
 
@@ -90,7 +98,8 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         }
         catch (RaftClusterException failed) when (index.State is IndexState.Failed)
         {
-            const string Hint = "Mend the rows and repeat the command, or run 'raftctl index drop'.";
+            const string Hint =
+                "'raftctl index duplicates' lists the rows. Mend them and repeat the command, or drop the index.";
             return context.Fail(ExitCodes.Rejected, "index-failed", failed.Message, Hint);
         }
         catch (OperationCanceledException)
@@ -154,6 +163,22 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
                 : $"{verdict}; {Count(found.Rows)} rows at revision {Numbers.Format(found.Revision)}"
         );
         return isRight ? ExitCodes.Ok : ExitCodes.ReplicasDiffer;
+    }
+
+    private async Task<int> ListDuplicatesAsync(CommandContext context, IndexCatalog indexes)
+    {
+        var patient = new ReadOptions { Patience = context.TimeoutOr(TimeSpan.FromMinutes(10)) };
+        var name = context.Parsed.GetRequiredValue(_name);
+        foreach (var keys in await indexes.FindDuplicatesAsync(name, patient, context.Cancellation))
+        {
+            await terminal.Out.WriteLineAsync(
+                context.Json
+                    ? JsonSerializer.Serialize(keys, CliJson.Readable.IReadOnlyListString)
+                    : string.Join('\t', keys.Select(static key => RowText.Printable(key)))
+            );
+        }
+
+        return ExitCodes.Ok;
     }
 
     private async Task<int> DropAsync(CommandContext context, IndexCatalog indexes)

@@ -17,6 +17,9 @@ internal static class TableChange
     /// new idempotency key.
     /// </param>
     /// <param name="review">Sees each definition that is about to be changed, and may throw.</param>
+    /// <param name="replacesColumns">
+    /// Whether the columns come from the caller, who has not seen the current ones.
+    /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     internal static async Task<DefineResult> ApplyAsync(
         RaftClusterClient client,
@@ -24,6 +27,7 @@ internal static class TableChange
         Func<TableDefinition, TableDefinition> change,
         WriteOptions options,
         Func<TableDefinition?, Task>? review,
+        bool replacesColumns,
         CancellationToken cancellation
     )
     {
@@ -48,10 +52,13 @@ internal static class TableChange
                 When = revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
                 Idempotency = Idempotency.Automatic,
             };
-            var result = await client.Tables.DefineAsync(
+
+            // A revision that the caller has not named must not lift the protection of an ensured table.
+            var isBlind = replacesColumns && found is { Ensured: true } && options.When != unchanged.When;
+            var result = await client.Tables.ReplaceAsync(
                 table,
                 change(found ?? new TableDefinition()),
-                unchanged,
+                isBlind ? unchanged with { When = Precondition.Exists } : unchanged,
                 cancellation
             );
             // Here Refused means that another client has changed the definition since it was read.

@@ -10,6 +10,7 @@ internal static class TableCommand
         new("table", "Makes, changes, shows and drops tables.")
         {
             TableCreateCommand.Create(terminal, globals),
+            TableCreateCommand.Ensure(terminal, globals),
             Get(terminal, globals),
             TableListCommand.Create(terminal, globals),
             Drop(terminal, globals),

@@ -12,7 +12,7 @@ namespace RaftCluster.Cli;
 /// <c>raftctl table create</c>. It has three cases: <c>--definition</c> replaces the whole definition, a new table is
 /// built from the options, and <c>--or-change</c> applies the options to the current definition.
 /// </summary>
-internal sealed class TableCreateCommand
+internal sealed partial class TableCreateCommand
 {
     private readonly Argument<string> _name = TableCommand.Name();
 
@@ -100,7 +100,7 @@ internal sealed class TableCreateCommand
                 + "With --or-change, each option replaces its part: "
                 + "'--max-rows none --or-change' removes the quota and keeps the\n"
                 + "columns. --column and --definition drop the columns that they omit; "
-                + "'table add-column' keeps them. You can safely\n"
+                + "'table ensure' keeps them. You can safely\n"
                 + "repeat the command. kv always exists, and can only have a quota."
         )
         {
@@ -251,7 +251,16 @@ internal sealed class TableCreateCommand
                 ? DroppedColumns.ReviewAsync(context, found, kept.Select(static column => column.Name), Asks(context))
                 : Task.CompletedTask;
 
-        var changed = await TableChange.ApplyAsync(client, table, Change, options, ReviewAsync, context.Cancellation);
+        var replacesColumns = context.Parsed.GetValue(_columns) is { Length: > 0 };
+        var changed = await TableChange.ApplyAsync(
+            client,
+            table,
+            Change,
+            options,
+            ReviewAsync,
+            replacesColumns,
+            context.Cancellation
+        );
         if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
@@ -305,7 +314,8 @@ internal sealed class TableCreateCommand
         var definition = JsonNode.Parse(json)!.AsObject();
         var isReport = false;
         foreach (
-            var name in (ReadOnlySpan<string>)["name", "builtIn", "revision", "created", "version", "rows", "bytes"]
+            var name in (ReadOnlySpan<string>)
+                ["name", "builtIn", "revision", "created", "version", "rows", "bytes", "ensured"]
         )
         {
             isReport |= definition.Remove(name);

@@ -12,7 +12,7 @@ internal static class ClientExamples
     internal static async Task DefineAsync(RaftClusterClient client)
     {
         #region define
-        await client.Tables.DefineAsync("users", new TableDefinition
+        await client.Tables.EnsureSchemaAsync("users", new TableDefinition
         {
             Columns =
             [

@@ -9,15 +9,19 @@ internal static class TableExamples
     internal static async Task<(TableClient<Customer>, TableClient<Order>)> StartAsync(RaftClusterClient client)
     {
         #region tablestart
-        await client.Tables.DefineAsync("customers", new TableDefinition { Columns = [new("email", ColumnType.Text)] });
-        await client.Tables.DefineAsync("orders", new TableDefinition
-        {
-            Columns = [new("customer", ColumnType.Text), Column.Time("placed"), new("total", ColumnType.Number)],
-        });
+        await client.Tables.EnsureSchemaAsync(
+            "customers",
+            new TableDefinition { Columns = [new("email", ColumnType.Text)] },
+            new() { Indexes = { ["email"] = new("email") { Unique = true } } });
+        await client.Tables.EnsureSchemaAsync(
+            "orders",
+            new TableDefinition
+            {
+                Columns = [new("customer", ColumnType.Text), Column.Time("placed"), new("total", ColumnType.Number)],
+            },
+            new() { Indexes = { ["by-customer"] = new("customer", "placed") } });
         var customers = client.Table("customers", ShopJson.Default.Customer);
         var orders = client.Table("orders", ShopJson.Default.Order);
-        await customers.Indexes.EnsureAsync("email", new IndexDefinition("email") { Unique = true });
-        await orders.Indexes.EnsureAsync("by-customer", new IndexDefinition("customer", "placed"));
         #endregion
         return (customers, orders);
     }
