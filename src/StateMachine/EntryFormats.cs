@@ -94,6 +94,9 @@ public static class EntryFormats
     /// </summary>
     public const byte OfFoldedOrigins = 7;
 
+    /// <summary>The oldest format whose readers reject the writes of a site that has failed over to another.</summary>
+    public const byte OfFailovers = 8;
+
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
     public const byte OfHeldVersions = 6;
 

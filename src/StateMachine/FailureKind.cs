@@ -56,4 +56,21 @@ public enum FailureKind : byte
 
     /// <summary>An index can't be created as it is specified.</summary>
     IndexConflict = 16,
+
+    /// <summary>This site has failed over to another, and writes no table that they share until the failback.</summary>
+    Standby = 17,
+}
+
+/// <summary>Classifies failures.</summary>
+public static class FailureKinds
+{
+    /// <summary>
+    /// Whether the site's state causes a failure, and not the request. The same request succeeds later, so devices and
+    /// editors keep their writes.
+    /// </summary>
+    public static bool IsOfSiteState(this FailureKind kind) =>
+        kind is FailureKind.TooManyOrigins or FailureKind.Standby;
+
+    /// <summary>Whether a retry may succeed, so that the outcome is not stored under an idempotency key.</summary>
+    public static bool IsTemporary(this FailureKind kind) => kind == FailureKind.TableChanged || kind.IsOfSiteState();
 }

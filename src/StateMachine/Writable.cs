@@ -17,6 +17,7 @@ public readonly struct Writable
     public bool Branches => _version >= EntryFormats.OfBranches;
     public bool DeviceQuotas => _version >= EntryFormats.OfDeviceQuotas;
     public bool EnsuredTables => _version >= EntryFormats.OfEnsuredTables;
+    public bool Failovers => _version >= EntryFormats.OfFailovers;
     public bool FullDisks => _version >= EntryFormats.OfFullDisks;
     public bool HiddenSummands => _version >= EntryFormats.OfHiddenSummands;
     public bool IdOffset => _version >= EntryFormats.OfIdOffset;

@@ -178,6 +178,13 @@ def device(name: str) -> Probe:
     return lambda _: [send("POST", "uploads", upload), do("GET", f"tables/{name}/rows")]
 
 
+def failover(name: str) -> Probe:
+    do("POST", "sites/us/failover?force=true")
+    do("POST", "sites/us/failback")
+    wait("the failback", lambda: not do("GET", "sites")["failovers"])
+    return table(SITES, [], name)
+
+
 TYPED = {"columns": [column("a", "any", nullable=True), column("s", "string")]}
 FILTERS = [
     "a:eq:1",
@@ -237,6 +244,10 @@ FEATURES: dict[str, Callable[[str], Probe]] = {
     "an ended sharing": partial(
         table, SITES, [("PUT", "", {"sites": [], "columns": [column("a", "any", nullable=True)]})]
     ),
+    "a sharing that was ended by force": partial(
+        table, SITES, [("PUT", "?force=true", {"sites": [], "columns": [column("a", "any", nullable=True)]})]
+    ),
+    "a failover": failover,
     "a token": access_token,
     "an issuer": partial(issuer, {"limits": {"requests": 2000.0}, "deny": ["ben"]}, {"when": {"/team": 7}}),
     "other audiences": partial(issuer, {"audience": "b", "otherAudiences": ["a"]}, {}),

@@ -51,6 +51,15 @@ internal static class SiteChecks
             sites.Warnings.Select(static warning => Warning(warning, "See 'Shared tables' in docs/known-issues.md"))
         );
         findings.AddRange(sites.Unshared.Select(OfEndedSharing));
+        findings.AddRange(
+            sites.Failovers.Select(static one => new Finding(
+                one.Phase == FailoverPlan.Standby ? Severity.Note : Severity.Warning,
+                Check,
+                Node: null,
+                FailoverPlan.StateOf(one),
+                "See docs/operate/regions.md"
+            ))
+        );
         if (sites.Conflicts > 0)
         {
             findings.Add(

@@ -237,6 +237,8 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(IssuerInfo))]
 [JsonSerializable(typeof(CallerIdentity))]
 [JsonSerializable(typeof(SiteList))]
+[JsonSerializable(typeof(SiteGap))]
+[JsonSerializable(typeof(FailoverLine))]
 [JsonSerializable(typeof(TokenInfo))]
 [JsonSerializable(typeof(UsageLine))]
 [JsonSerializable(typeof(StatusLine))]

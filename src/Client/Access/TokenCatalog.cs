@@ -167,6 +167,29 @@ public sealed class TokenCatalog
             : Requests.Body(response, ClientJson.Default.TokenInfo, Outcome.Applied);
     }
 
+    /// <summary>Returns a token's rights and the hash of its secret, as JSON for <see cref="ImportAsync"/>.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Null if there is no such token.</returns>
+    public async Task<string?> ExportAsync(string name, CancellationToken cancellation = default)
+    {
+        var call = _requests.Read(
+            "token.export",
+            $"/v1/tables/$tokens/rows/{KeyPath.Encode(name)}",
+            ReadOptions.Default
+        );
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        return response.Status is HttpStatusCode.NotFound ? null : Encoding.UTF8.GetString(response.Body);
+    }
+
+    /// <summary>Makes a token of another cluster work here too, with the same secret.</summary>
+    /// <param name="name">Its name. A token that has this name stops working.</param>
+    /// <param name="exported">The result of <see cref="ExportAsync"/> at the other cluster.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">It has expired, or is a user of etcd's API.</exception>
+    public Task ImportAsync(string name, string exported, CancellationToken cancellation = default) =>
+        PutAsync(name, Encoding.UTF8.GetBytes(exported), cancellation);
+
     private static string Format(TimeSpan ttl) => FormattableString.Invariant($"{(long)ttl.TotalMilliseconds}ms");
 
     private async Task<string> CreateAsync(
@@ -185,20 +208,15 @@ public sealed class TokenCatalog
             },
             ClientJson.Default.NewToken
         );
-        _ = await _dispatcher.SendAsync(
-            _requests.Write(
-                "token.create",
-                HttpMethod.Put,
-                $"{Path}/{KeyPath.Encode(name)}",
-                body,
-                WriteOptions.Default with
-                {
-                    ContentType = "application/json",
-                }
-            ),
-            cancellation
-        );
+        await PutAsync(name, body, cancellation);
         return $"{name}.{secret}";
+    }
+
+    private async Task PutAsync(string name, byte[] body, CancellationToken cancellation)
+    {
+        var options = WriteOptions.Default with { ContentType = "application/json" };
+        var call = _requests.Write("token.create", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}", body, options);
+        _ = await _dispatcher.SendAsync(call, cancellation);
     }
 
     /// <summary>Lists all tokens in order of name.</summary>

@@ -83,6 +83,28 @@ public sealed class SiteCatalog
                 .Comparison!.Round;
     }
 
+    /// <summary>Makes another site a standby, and moves its homes and definitions to this one.</summary>
+    /// <remarks>
+    /// The call does not wait, and may be repeated. This site serves once <see cref="SiteList.Failovers"/> shows the
+    /// phase <c>standby</c>.
+    /// </remarks>
+    /// <param name="name">The other site's name.</param>
+    /// <param name="force">Takes over without that site's last writes, because it can't be reached.</param>
+    /// <param name="cancellation">Cancels the call, but not the failover.</param>
+    /// <exception cref="RaftClusterException">There is no such site, or its link does not work.</exception>
+    public Task FailOverAsync(string name, bool force = false, CancellationToken cancellation = default) =>
+        PostAsync("site.failover", $"{KeyPath.Encode(name)}/failover{(force ? "?force=true" : "")}", cancellation);
+
+    /// <summary>Gives a standby its homes and definitions back, once it has caught up.</summary>
+    /// <remarks>
+    /// The call does not wait, and may be repeated. That site serves once it has left <see cref="SiteList.Failovers"/>.
+    /// </remarks>
+    /// <param name="name">The standby's name.</param>
+    /// <param name="cancellation">Cancels the call, but not the failback.</param>
+    /// <exception cref="RaftClusterException">The site has not failed over.</exception>
+    public Task FailBackAsync(string name, CancellationToken cancellation = default) =>
+        PostAsync("site.failback", $"{KeyPath.Encode(name)}/failback", cancellation);
+
     /// <summary>Removes the link to another site. Rows replicated from it remain.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="cancellation">Cancels the call.</param>
@@ -295,6 +317,16 @@ public sealed class SiteCatalog
                 );
             }
         } while (result is DefineResult.Refused);
+    }
+
+    private async Task PostAsync(string operation, string target, CancellationToken cancellation)
+    {
+        var call = _requests.Write(operation, HttpMethod.Post, $"{Path}/{target}", body: default, WriteOptions.Default);
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
+        {
+            throw new RaftClusterException(response.Failure, endpoint: null);
+        }
     }
 
     private async Task PutAsync(string name, byte[] body, CancellationToken cancellation) =>

@@ -42,6 +42,16 @@ public sealed record SiteList
         init;
     }
 
+    /// <summary>The failovers between sites that have not ended.</summary>
+    public IReadOnlyList<SiteFailoverInfo> Failovers
+    {
+        get => field ?? [];
+        init;
+    }
+
+    /// <summary>Why clients of shared tables should avoid this site; null if it is fit.</summary>
+    public string? Unfit { get; init; }
+
     /// <summary>The other sites, in order of name.</summary>
     public IReadOnlyList<SiteInfo> Items
     {
@@ -57,6 +67,25 @@ public sealed record SiteList
 /// Whether the sharing may have ended by accident: a definition omitted <c>sites</c>, and no later one has stated them.
 /// </param>
 public sealed record UnsharedTable(string Table, DateTimeOffset At, bool Implied);
+
+/// <summary>One site's failover to another, until its failback has ended.</summary>
+/// <param name="Site">The site that is or becomes a standby.</param>
+/// <param name="To">The site that takes over.</param>
+/// <param name="Phase">
+/// <c>preparing</c>, <c>stopping</c> and <c>stopped</c> lead to <c>standby</c>, in which <paramref name="To"/> serves.
+/// A failback has <c>returning</c>, <c>ready</c> and <c>returned</c>.
+/// </param>
+/// <param name="Forced">Whether it did not wait for the site's last writes.</param>
+/// <param name="At">When it was requested.</param>
+/// <param name="Waits">Why the phase does not advance; null if nothing holds it.</param>
+public sealed record SiteFailoverInfo(
+    string Site,
+    string To,
+    string Phase,
+    bool Forced,
+    DateTimeOffset At,
+    string? Waits = null
+);
 
 /// <summary>Another cluster that tables are shared with.</summary>
 public sealed record SiteInfo
@@ -87,6 +116,9 @@ public sealed record SiteInfo
 
     /// <summary>The version of its program; null before it has responded.</summary>
     public string? Version { get; init; }
+
+    /// <summary>The newest format of changes that it takes. From 5 on, it can be a standby.</summary>
+    public int Format { get; init; }
 
     /// <summary>The site's original id, which a restore preserves; null before it has responded.</summary>
     public string? Lineage { get; init; }

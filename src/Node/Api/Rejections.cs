@@ -42,7 +42,7 @@ internal static class Rejections
                 Revision = failed.Revision,
                 // A retry can succeed: the row's home may be moving, the retry may be routed to it, or this site may
                 // have caught up by then.
-                Retryable = failed.Kind is FailureKind.NotHome or FailureKind.TooManyOrigins,
+                Retryable = failed.Kind == FailureKind.NotHome || failed.Kind.IsOfSiteState(),
             },
             _ => null,
         };
@@ -129,7 +129,7 @@ internal static class Rejections
             FailureKind.LeaseFull => ProblemCode.LeaseFull,
             FailureKind.RowAbsent => ProblemCode.Absent,
             FailureKind.Leaderless => ProblemCode.Malformed,
-            FailureKind.NotHome or FailureKind.TooManyOrigins => ProblemCode.NotHome,
+            FailureKind.NotHome or FailureKind.TooManyOrigins or FailureKind.Standby => ProblemCode.NotHome,
             FailureKind.ConflictOpen => ProblemCode.ConflictOpen,
             FailureKind.QuotaExceeded => ProblemCode.QuotaExceeded,
             FailureKind.IndexConflict => ProblemCode.TableConflict,

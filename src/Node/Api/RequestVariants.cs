@@ -22,7 +22,7 @@ internal static class RequestVariants
     public static bool MustStore(RequestContext request, Decision decision) =>
         request.Options.IdempotencyKey is not null
         && decision.Proposal is Proposal.Done { Outcome: not (Outcome.Replayed or Outcome.KeyReused) } done
-        && done.Outcome is not Outcome.Failed { Kind: FailureKind.TableChanged or FailureKind.TooManyOrigins }
+        && !(done.Outcome is Outcome.Failed failed && failed.Kind.IsTemporary())
         && request.Variant is not null;
 
     /// <summary>Stores the request's variant. A failure is ignored, because the write has its outcome.</summary>

@@ -160,7 +160,9 @@ internal abstract record Result
         long Open,
         long Lost,
         List<SiteWarning> Warnings,
-        List<Table> Unshared
+        List<Table> Unshared,
+        List<FailoverStatus> Failovers,
+        string? Unfit
     ) : Result;
 
     /// <summary>The versions of a row. <paramref name="RowRevision"/> is null unless the table is shared.</summary>

@@ -171,16 +171,15 @@ internal static partial class Routes
         bool IsBelow(string root) => path.StartsWith(root, StringComparison.Ordinal);
     }
 
-    private static Route SiteRouteOf(string path)
-    {
-        var rest = path.AsSpan(SitePath.Root.Length);
-        if (rest.EndsWith(SitePath.Compare, StringComparison.Ordinal))
+    private static Route SiteRouteOf(string path) =>
+        SitePath.SuffixOf(path) switch
         {
-            return _siteCompare;
-        }
-
-        return rest.EndsWith(SitePath.Changes, StringComparison.Ordinal) ? _siteChanges : _site;
-    }
+            SitePath.Changes => _siteChanges,
+            SitePath.Compare => _siteCompare,
+            SitePath.Failover => _siteFailover,
+            SitePath.Failback => _siteFailback,
+            _ => _site,
+        };
 
     private static Route? FindFeatureRoute(Call call)
     {

@@ -240,6 +240,16 @@ internal static partial class Routes
         Post(Audited.As("site.compare", SiteList.CompareAsync), SiteSpec.Compare)
     );
 
+    private static readonly Route _siteFailover = new(
+        "/v1/sites/{name}/failover",
+        Post(Audited.As("site.failover", SiteFailoverEndpoint.FailOverAsync), SiteSpec.FailOver)
+    );
+
+    private static readonly Route _siteFailback = new(
+        "/v1/sites/{name}/failback",
+        Post(Audited.As("site.failback", SiteFailoverEndpoint.FailBackAsync), SiteSpec.FailBack)
+    );
+
     private static readonly Route _member = new(
         "/v1/members/{id}",
         Patch(Audited.As("member.change", ChangeMembers.AlterAsync), MemberSpec.Alter),
@@ -394,6 +404,8 @@ internal static partial class Routes
             _site,
             _siteChanges,
             _siteCompare,
+            _siteFailover,
+            _siteFailback,
             _member,
             .. features.SelectMany(feature => feature.Routes),
             _problem,

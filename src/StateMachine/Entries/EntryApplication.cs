@@ -136,9 +136,7 @@ internal sealed partial class EntryApplication
         }
 
         var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
-        // Two failures are not stored, because a retry can succeed: TableChanged with the table's newer definition, and
-        // TooManyOrigins once this site has caught up with the other sites.
-        var isTemporary = outcome is Outcome.Failed { Kind: FailureKind.TableChanged or FailureKind.TooManyOrigins };
+        var isTemporary = outcome is Outcome.Failed failed && failed.Kind.IsTemporary();
         if (frame.Key is { } keyToStore && !isTemporary)
         {
             _storedOutcomes.Store(keyToStore, position.Time, outcome);

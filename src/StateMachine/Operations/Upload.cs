@@ -159,9 +159,9 @@ public abstract partial record Operation
                 && LocalWrites.Reject(context.Rows, context.Shared, shared, key) is var (kind, reason)
             )
             {
-                // A device never repeats a rejected write. But TooManyOrigins is temporary: it ends when this site has
-                // caught up with the others. So fail the whole upload instead, which the device will send again.
-                if (kind == FailureKind.TooManyOrigins)
+                // A device never repeats a rejected write. So a temporary cause fails the whole upload instead, which
+                // the device will send again.
+                if (kind.IsOfSiteState())
                 {
                     _ = context.Fail(kind, reason);
                 }

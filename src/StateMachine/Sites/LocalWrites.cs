@@ -92,6 +92,15 @@ internal static class LocalWrites
         ReadOnlySpan<byte> key
     )
     {
+        if (shared.StandbyOf is { } active && table.Sites.Contains(active))
+        {
+            return (
+                FailureKind.Standby,
+                $"the site {shared.LocalSiteName} is a standby: write {table.Name} at the site {active}; "
+                    + "nothing changed"
+            );
+        }
+
         if (shared.RejectUnlessHome(table, key) is { } notHome)
         {
             return (FailureKind.NotHome, notHome);
@@ -147,9 +156,11 @@ internal static class LocalWrites
 
     // Only two conflict rules can reject a write: Prompt, under which a writer must resolve a row's conflict, and Home,
     // under which one site writes the row. In any table, OriginLimit may reject a write under a temporary (spare)
-    // origin.
+    // origin, and a standby rejects all.
     private static bool MayReject(SharedTables shared, SharedTable table) =>
-        table.Rule is ConflictRule.Prompt or ConflictRule.Home || shared.UsesSpareOrigin;
+        table.Rule is ConflictRule.Prompt or ConflictRule.Home
+        || shared.UsesSpareOrigin
+        || shared.StandbyOf is not null;
 
     private static void StampRow(
         Overlay rows,

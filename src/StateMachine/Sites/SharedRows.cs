@@ -18,6 +18,11 @@ public static class SharedRows
     /// <summary>The key of this cluster's own row in <c>$sites</c>. It is no valid site name.</summary>
     internal static ReadOnlySpan<byte> LocalSiteKey => "$own"u8;
 
+    /// <summary>
+    /// The key of the row in <see cref="SystemTables.Sites"/> that lists the failovers between sites.
+    /// </summary>
+    public static ReadOnlySpan<byte> FailoversKey => "$failovers"u8;
+
     /// <summary>Rows from before the sharing have this time, so that any later write wins.</summary>
     private const long BeforeSharing = 1;
 

@@ -24,6 +24,12 @@ internal sealed class SharedTables
     /// <summary>The name of this cluster's site; null before it has one.</summary>
     public string? LocalSiteName => _name;
 
+    /// <summary>The site that this one has failed over to; null unless this one is a standby.</summary>
+    public string? StandbyOf { get; private set; }
+
+    /// <summary>The newest page format that this site accepts, which follows its state version.</summary>
+    public int PageFormat { get; private set; }
+
     /// <summary>
     /// The writer id of this site's writes; 0 before it has one. It is usually the site's id. After a restart of all
     /// nodes, the site may have lost writes. So it uses a temporary id (a spare origin) until it has caught up.
@@ -115,7 +121,16 @@ internal sealed class SharedTables
     /// <summary>Updates the cache for a row of <see cref="SystemTables.Sites"/> that was written or removed.</summary>
     public void OnSiteChanged(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {
-        // Only this site's own row is cached.
+        if (key.SequenceEqual(SharedRows.FailoversKey))
+        {
+            using var failovers = row.IsEmpty ? null : JsonDocument.Parse(row.ToArray());
+            StandbyOf =
+                failovers is not null && failovers.RootElement.TryGetProperty("standbyOf", out var active)
+                    ? active.GetString()
+                    : null;
+        }
+
+        // Of the sites' rows, only this site's own is cached.
         if (!key.SequenceEqual(SharedRows.LocalSiteKey))
         {
             return;
@@ -124,6 +139,7 @@ internal sealed class SharedTables
         Origin = 0;
         UsesSpareOrigin = false;
         _name = null;
+        PageFormat = 0;
         UsesRulesV2 = false;
         UsesRulesV3 = false;
         UsesRulesV4 = false;
@@ -136,6 +152,7 @@ internal sealed class SharedTables
         using var json = JsonDocument.ParseValue(ref reader);
         var site = json.RootElement;
         _name = site.GetProperty("name").GetString();
+        PageFormat = site.TryGetProperty("format", out var format) ? format.GetInt32() : 1;
 
         var rulesVersion = site.TryGetProperty("rules", out var rules) ? rules.GetInt32() : 1;
         UsesRulesV2 = rulesVersion >= 2;

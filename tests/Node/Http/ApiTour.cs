@@ -132,6 +132,10 @@ internal static class ApiTour
         200 GET /v1/tables/s
         201 PUT /v1/tables/ended {"sites":["eu","us"]}
         200 PUT /v1/tables/ended {"sites":[]}
+        409 POST /v1/sites/us/failover
+        409 POST /v1/sites/us/failback
+        200 POST /v1/sites/us/failover?force=true
+        200 POST /v1/sites/us/failback
         200 GET /v1/sites
         200 GET /v1/changes?from=1&table=s
         409 GET /v1/sites/eu/changes?from=1

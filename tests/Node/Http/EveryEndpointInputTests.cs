@@ -68,6 +68,7 @@ public sealed partial class EveryEndpointInputTests
         ["query op"] = ["", "snapshot", "insert,x"],
         ["query resume"] = ["", "x", "0/kv/a", "5/kv"],
         ["query leaderless"] = ["maybe"],
+        ["query sites"] = ["maybe"],
         ["query verbose"] = ["maybe"],
         ["query reports"] = ["maybe"],
         ["query n"] = ["0", "x"],

@@ -110,6 +110,7 @@ internal static class ShareCommand
         if (code == ExitCodes.Ok)
         {
             await WarnAsync(context.Terminal, sharing);
+            await new SharingNotices(context, client, table).OfLocalObjectsAsync();
         }
 
         return code;
@@ -229,21 +230,44 @@ internal static class ShareCommand
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                async (context, client) =>
-                {
-                    var (prefix, site) = HomeOf(context.Parsed.GetRequiredValue(home));
-                    await client.Sites.MoveHomeAsync(
+                (context, client) =>
+                    MoveHomeAsync(
+                        context,
+                        client,
                         context.Parsed.GetRequiredValue(name),
-                        prefix,
-                        site,
-                        context.Parsed.GetValue(force),
-                        context.Cancellation
-                    );
-                    return ExitCodes.Ok;
-                }
+                        HomeOf(context.Parsed.GetRequiredValue(home)),
+                        context.Parsed.GetValue(force)
+                    )
             )
         );
         return command;
+    }
+
+    private static async Task<int> MoveHomeAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string table,
+        (string Prefix, string Site) home,
+        bool force
+    )
+    {
+        // A node leaves such a home where it is, for the sake of services that state their homes at each start.
+        var failovers = (await client.Sites.ListAsync(context.Cancellation)).Failovers;
+        if (failovers.FirstOrDefault(one => one.Site == home.Site) is { } failover)
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "table-conflict",
+                FailoverPlan.StateOf(failover),
+                $"Run 'raftctl site failback {home.Site}'. If {failover.To} is lost, fail it over with --force."
+            );
+        }
+
+        await client.Sites.MoveHomeAsync(table, home.Prefix, home.Site, force, context.Cancellation);
+        var notices = new SharingNotices(context, client, table);
+        await notices.OfUnconfirmedMoveAsync(home.Site);
+        await notices.OfLocalObjectsAsync();
+        return ExitCodes.Ok;
     }
 
     /// <summary>

@@ -11,6 +11,16 @@ internal static class SiteAddCommand
     private const int MaxPolls = 40;
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(100);
 
+    internal static Option<string?> TheirTokenFile() =>
+        new("--their-token-file")
+        {
+            Description = "An administrator's token of the other cluster, if it differs from this cluster's.",
+            HelpName = "file",
+        };
+
+    internal static Option<string?> TheirCa() =>
+        new("--their-ca") { Description = "The CA of the other cluster, if it has another one.", HelpName = "file" };
+
     internal static Command Create(Terminal terminal, GlobalOptions globals, Argument<string> name)
     {
         var urls = new Argument<string[]>("url")
@@ -23,16 +33,7 @@ internal static class SiteAddCommand
             Description = "The addresses at which it reaches this cluster, if not at those of the members.",
             HelpName = "url",
         };
-        var token = new Option<string?>("--their-token-file")
-        {
-            Description = "An administrator's token of the other cluster, if it differs from this cluster's.",
-            HelpName = "file",
-        };
-        var authorities = new Option<string?>("--their-ca")
-        {
-            Description = "The CA of the other cluster, if it has another one.",
-            HelpName = "file",
-        };
+        var (token, authorities) = (TheirTokenFile(), TheirCa());
         var command = new Command(
             "add",
             "Links this cluster and another one, in both directions. Each must have a name: 'raftctl site name'."
@@ -104,7 +105,7 @@ internal static class SiteAddCommand
         }
         catch (RaftClusterException failed)
         {
-            return OfOtherSite(failed, siteName).Report(terminal, context.Json);
+            return OfOtherSite(failed, siteName, "that you specified").Report(terminal, context.Json);
         }
 
         var theirAddress = theirs[0].GetLeftPart(UriPartial.Authority);
@@ -173,7 +174,7 @@ internal static class SiteAddCommand
     }
 
     /// <summary>Rewrites a failure of the other site, because the usual hints name this cluster's options.</summary>
-    private static Failure OfOtherSite(RaftClusterException failed, string site)
+    internal static Failure OfOtherSite(RaftClusterException failed, string site, string whichUrls)
     {
         var failure = Failure.Of(failed)!;
         return failure with
@@ -182,13 +183,13 @@ internal static class SiteAddCommand
             Hint = failed.Code is "unauthenticated" or "forbidden"
                 ? $"--their-token-file names an administrator's token of {site}."
                 : Failure.OfMismatch(failed, $"URLs of {site}", "--their-ca")
-                    ?? $"Check that the nodes of {site} run at the URLs that you specified.",
+                    ?? $"Check that the nodes of {site} run at the URLs {whichUrls}.",
         };
     }
 
     /// <summary>Adds the addresses to <paramref name="urls"/>. Each argument may have several, with commas.</summary>
     /// <returns>The first invalid address; null if all are valid.</returns>
-    private static string? ParseUrls(string[] specified, List<Uri> urls)
+    internal static string? ParseUrls(string[] specified, List<Uri> urls)
     {
         foreach (
             var text in specified.SelectMany(static text =>

@@ -16,6 +16,9 @@ internal static class SiteCommand
             SiteAddCommand.Create(terminal, globals, Site()),
             List(terminal, globals),
             SiteCompareCommand.Create(terminal, globals),
+            new SiteCheckCommand(terminal, globals).Create(Site()),
+            new SiteFailoverCommand(terminal, globals, Site()).Failover(),
+            new SiteFailoverCommand(terminal, globals, Site()).Failback(),
             Name(terminal, globals),
             Remove(terminal, globals),
         };
@@ -172,6 +175,7 @@ internal static class SiteCommand
 
     private static IEnumerable<string> Remarks(SiteList sites) =>
         [
+            .. sites.Failovers.Select(FailoverPlan.StateOf),
             .. sites
                 .Items.Where(static site => site.Waits is not null)
                 .Select(static site => $"{site.Name} waits: {site.Waits}"),

@@ -43,7 +43,8 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
                     _unique,
                     _noWait,
                 },
-                CreateAsync
+                CreateAsync,
+                namesOtherSites: true
             ),
             Complete(new("list", "Lists a table's indexes with state, rows, size and columns.") { _table }, ListAsync),
             Complete(
@@ -65,13 +66,27 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
             Complete(new("drop", "Drops an index. The rows stay.") { _table, _name }, DropAsync),
         };
 
-    private Command Complete(Command command, Func<CommandContext, IndexCatalog, Task<int>> action)
+    private Command Complete(
+        Command command,
+        Func<CommandContext, IndexCatalog, Task<int>> action,
+        bool namesOtherSites = false
+    )
     {
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                (context, client) => action(context, client.Table(context.Parsed.GetRequiredValue(_table)).Indexes)
+                async (context, client) =>
+                {
+                    var table = context.Parsed.GetRequiredValue(_table);
+                    var code = await action(context, client.Table(table).Indexes);
+                    if (namesOtherSites && code == ExitCodes.Ok)
+                    {
+                        await new SharingNotices(context, client, table).OfLocalObjectsAsync();
+                    }
+
+                    return code;
+                }
             )
         );
         return command;

@@ -61,7 +61,9 @@ internal static class SiteListing
                     conflicts.Open,
                     conflicts.Lost.Values.Sum(),
                     request.Node.Sites.Warnings.Find(rows),
-                    localSite is null ? [] : FindRecentlyUnshared(request.Node, rows)
+                    localSite is null ? [] : FindRecentlyUnshared(request.Node, rows),
+                    request.Node.Sites.GetFailovers(rows),
+                    request.Node.Sites.WhyUnfit(rows)
                 );
             }
         );

@@ -39,6 +39,7 @@ internal sealed class SiteRemoval(string name)
     private Result.Deleted Removed(RequestContext request, Outcome.Transacted done)
     {
         OperatorWarnings.SiteRemoved(request.Node.Log, name);
+        request.Node.Sites?.Wake();
         return new Result.Deleted(done.Revision);
     }
 }

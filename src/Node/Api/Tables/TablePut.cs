@@ -193,6 +193,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(placementProblem);
         }
 
+        definition = specified.HasRule ? definition : SharingChange.ResumeRule(rows, existing?.Definition, definition);
         if (SharingChange.ValidateAndApply(rows, existing, isForced, ref definition) is { } sharingError)
         {
             return Plan.Reject(TableConflict(sharingError));
@@ -208,8 +209,15 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(TableConflict(sumError));
         }
 
+        var forcedAt = isForced ? rows.Position.Revision : (long?)null;
         var now = UnixTime.ToMicroseconds(request.Node.Time.GetUtcNow());
-        definition = SharingChange.RecordEnd(existing?.Definition, definition, now, isImplied: !specified.HasSites);
+        definition = SharingChange.RecordEnd(
+            existing?.Definition,
+            definition,
+            now,
+            isImplied: !specified.HasSites,
+            forcedAt
+        );
         var wasShared = existing is { Definition.Sites.IsEmpty: false };
         _endsSharing = wasShared && definition.Sites.IsEmpty;
         CollectWarnings(request, rows, existing, requested, definition);

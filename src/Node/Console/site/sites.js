@@ -63,7 +63,7 @@ export function mount(root) {
 
   async function show() {
     try {
-      const { name, conflicts, lost, items, unlinked, warnings } = await get('/v1/sites?wait=1s', {
+      const { name, conflicts, lost, items, unlinked, warnings, failovers, unfit } = await get('/v1/sites?wait=1s', {
         signal: ending.signal,
         patience: 4000,
       });
@@ -72,6 +72,8 @@ export function mount(root) {
       );
       said.replaceChildren(
         ...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []),
+        ...(failovers ?? []).map(failover => notice('warn', describe(failover))),
+        ...(unfit ? [notice('warn', `Clients of shared tables should go elsewhere: ${unfit}.`)] : []),
         ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)),
         ...(warnings ?? []).map(text => notice('warn', `Warning: ${text}.`)),
       );
@@ -101,6 +103,12 @@ export function mount(root) {
       }
     }
   }
+}
+
+function describe({ site, to, phase, forced, waits }) {
+  return phase === 'standby'
+    ? `${site} is a standby: ${to} has taken over${forced ? ' by force' : ''}.`
+    : `The failover of ${site} to ${to} is in the phase ${phase}${waits ? `: ${waits}` : ''}.`;
 }
 
 function stateOf(site) {

@@ -264,6 +264,54 @@ internal static class HomeDefinition
             ),
         ];
 
+    /// <summary>
+    /// Merges only the moves by which this site stops writing rows. Those are safe at once, while a gain must wait for
+    /// the former home's writes.
+    /// </summary>
+    /// <remarks>
+    /// A home that has left this site and come back is lost too, until <see cref="Merge"/> adopts its return: the other
+    /// site may have written in between.
+    /// </remarks>
+    public static ImmutableArray<TableHome> MergeLosses(
+        ImmutableArray<TableHome> local,
+        ImmutableArray<TableHome> remote,
+        string localSite,
+        string reportingSite
+    )
+    {
+        var turns = local.ToDictionary(static home => home.Prefix, static home => home.Turn, StringComparer.Ordinal);
+        var losses = remote
+            .Except(local)
+            .Where(home => home.Site != localSite || HasBeenAway(home))
+            .Where(home => SiteOf(local, Encoding.UTF8.GetBytes(home.Prefix)) == localSite)
+            .Select(home =>
+                home.Site == localSite
+                    ? new TableHome(home.Prefix, home.From ?? reportingSite, home.Turn - 1, From: null)
+                    : home
+            );
+        return Merge(local, [.. losses], localSite, reportingSite);
+
+        bool HasBeenAway(TableHome home) => home.Turn - 1 > turns.GetValueOrDefault(home.Prefix, FirstTurn);
+    }
+
+    /// <summary>Moves some homes of a table to a site.</summary>
+    /// <param name="from">The site that hands them over; null if they are taken.</param>
+    public static TableDefinition Move(
+        TableDefinition definition,
+        Func<TableHome, bool> isMoved,
+        string site,
+        string? from
+    ) =>
+        definition with
+        {
+            Homes =
+            [
+                .. definition.Homes.Select(home =>
+                    isMoved(home) ? new TableHome(home.Prefix, site, home.Turn + 1, from) : home
+                ),
+            ],
+        };
+
     /// <summary>The site that writes a key.</summary>
     public static string? SiteOf(ImmutableArray<TableHome> homes, ReadOnlySpan<byte> key)
     {

@@ -22,6 +22,9 @@ internal sealed record RequestedDefinition(
     public static RequestedDefinition None { get; } =
         new(TableDefinition.Free, HasSites: false, HasTtl: false, Warnings: []);
 
+    /// <summary>Whether the request has <c>conflicts</c>.</summary>
+    public bool HasRule { get; init; }
+
     /// <summary>
     /// Reads a request that adds, changes or drops one column. It edits the JSON of the stored definition, and then
     /// validates that as if the caller had sent all of it.
@@ -103,7 +106,10 @@ internal sealed record RequestedDefinition(
         }
 
         var hasTtl = json.TryGetProperty("leaderless", out var leaderless) && leaderless.TryGetProperty("ttl", out _);
-        requested = new RequestedDefinition(definition, json.TryGetProperty("sites", out _), hasTtl, warnings);
+        requested = new RequestedDefinition(definition, json.TryGetProperty("sites", out _), hasTtl, warnings)
+        {
+            HasRule = json.TryGetProperty("conflicts", out _),
+        };
         return null;
     }
 }

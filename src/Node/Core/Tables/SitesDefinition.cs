@@ -27,7 +27,11 @@ internal readonly record struct TableSharing(long Edition, long Since, ulong Bas
 /// <summary>Records that this cluster has stopped sharing a table.</summary>
 /// <param name="Time">When it ended, in microseconds since 1970.</param>
 /// <param name="IsImplied">Whether a definition ended it by omitting <c>sites</c>, and none has stated them since.</param>
-internal sealed record SharingEnd(long Time, bool IsImplied);
+internal sealed record SharingEnd(long Time, bool IsImplied)
+{
+    /// <summary>The conflict rule and the last revision of a sharing that was ended by force; otherwise null.</summary>
+    public (ConflictRule Rule, long Revision)? Forced { get; init; }
+}
 
 /// <summary>
 /// Reads, validates and writes the part of a definition that shares a table among several clusters:
@@ -159,6 +163,12 @@ internal static class SitesDefinition
                 json.WriteStartObject("unshared");
                 json.WriteNumber("time", end.Time);
                 json.WriteBoolean("implied", end.IsImplied);
+                if (end.Forced is var (rule, revision))
+                {
+                    json.WriteString("conflicts", rule.Name());
+                    json.WriteNumber("revision", revision);
+                }
+
                 json.WriteEndObject();
             }
 
@@ -206,6 +216,13 @@ internal static class SitesDefinition
     public static SharingEnd? StoredEnd(JsonElement definition) =>
         definition.TryGetProperty("unshared", out var end)
             ? new SharingEnd(end.GetProperty("time").GetInt64(), end.GetProperty("implied").GetBoolean())
+            {
+                Forced =
+                    end.TryGetProperty("conflicts", out var name)
+                    && ConflictRules.TryParse(name.GetString(), out var rule)
+                        ? (rule, end.GetProperty("revision").GetInt64())
+                        : null,
+            }
             : null;
 
     /// <summary>Reads the member <c>sites</c> of a stored definition.</summary>

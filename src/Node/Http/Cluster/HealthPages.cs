@@ -10,13 +10,14 @@ internal static class HealthPages
 
     /// <summary>Handles <c>GET /livez</c>.</summary>
     public static ValueTask RespondWithLiveAsync(Call call) =>
-        RespondAsync(call, "livez", static _ => [new Check("process", Error: null)]);
+        RespondAsync(call, "livez", static _ => new([new Check("process", Error: null)]));
 
     /// <summary>Handles <c>GET /readyz</c>.</summary>
     public static ValueTask RespondWithReadyAsync(Call call)
     {
         // With ?leaderless, only the checks run that tables without a leader need.
-        if (call.Query.TakeFlag(Leaderless, out var leaderless) is { } problem)
+        var ofSites = call.Query.TakeFlag("sites", out var withSites);
+        if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites) is { } problem)
         {
             return call.RejectAsync(problem);
         }
@@ -26,12 +27,16 @@ internal static class HealthPages
         return RespondAsync(
             call,
             "readyz",
-            excluded =>
+            async excluded =>
             {
                 var probesDisk = !excluded.Contains("store");
-                return leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk);
+                var checks = leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk);
+                return withSites
+                    ? [.. checks, await SiteReadiness.CheckAsync(call, asksLeader: !excluded.Contains("leader"))]
+                    : checks;
             },
-            Leaderless
+            Leaderless,
+            SiteReadiness.Name
         );
     }
 
@@ -39,10 +44,10 @@ internal static class HealthPages
     /// Runs the checks, given the names in <c>?exclude</c>, and responds with a line for each failed one, or with
     /// <c>?verbose</c> for all. <paramref name="otherParameters"/> are query parameters that the caller has read.
     /// </summary>
-    private static ValueTask RespondAsync(
+    private static async ValueTask RespondAsync(
         Call call,
         string name,
-        Func<List<string>, Check[]> runChecks,
+        Func<List<string>, ValueTask<Check[]>> runChecks,
         params string[] otherParameters
     )
     {
@@ -56,10 +61,11 @@ internal static class HealthPages
             ?? call.Query.RejectUnknown(["verbose", "exclude", .. otherParameters]);
         if (problem is not null)
         {
-            return call.RejectAsync(problem);
+            await call.RejectAsync(problem);
+            return;
         }
 
-        var checks = Array.FindAll(runChecks(excluded), check => !excluded.Contains(check.Name));
+        var checks = Array.FindAll(await runChecks(excluded), check => !excluded.Contains(check.Name));
         var failed = Array.Exists(checks, check => check.Error is not null);
         var text = new StringBuilder();
         foreach (var check in checks)
@@ -87,6 +93,6 @@ internal static class HealthPages
             call.Response.Headers.RetryAfter = "1";
         }
 
-        return call.EndAsync(Encoding.UTF8.GetBytes(text.ToString()));
+        await call.EndAsync(Encoding.UTF8.GetBytes(text.ToString()));
     }
 }

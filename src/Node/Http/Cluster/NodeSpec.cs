@@ -61,6 +61,10 @@ internal static class NodeSpec
                 {
                     MayBeEmpty = true,
                 },
+                InQuery("sites", Bool, "Also checks that this site is no standby, and not far behind another.") with
+                {
+                    MayBeEmpty = true,
+                },
             ],
             Responses =
             [

@@ -65,11 +65,19 @@ internal sealed partial class Forwarder : IDisposable
     /// <exception cref="HttpRequestException">
     /// The node is unreachable, responded with an error, or sent too much.
     /// </exception>
-    public async ValueTask<byte[]> QueryAsync(Member member, string target, CancellationToken limit)
+    public ValueTask<byte[]> QueryAsync(Member member, string target, CancellationToken limit) =>
+        QueryAsync(member, target, acceptsErrors: false, limit);
+
+    /// <summary>Like the other overload, but may return the body of an error too.</summary>
+    public async ValueTask<byte[]> QueryAsync(Member member, string target, bool acceptsErrors, CancellationToken limit)
     {
         using var request = CreateOwnRequest(HttpMethod.Get, member, target);
         using var response = await _http.SendAsync(request, limit);
-        response.EnsureSuccessStatusCode();
+        if (!acceptsErrors)
+        {
+            response.EnsureSuccessStatusCode();
+        }
+
         await response.Content.LoadIntoBufferAsync(MaxBufferedBytes, limit);
         return await response.Content.ReadAsByteArrayAsync(limit);
     }

@@ -27,7 +27,7 @@ internal static class SiteList
 
     public static ValueTask WriteResponseAsync(Call call, Result.SitesListed listed)
     {
-        var (revision, localSite, sites, unlinked, open, lost, warnings, unshared) = listed;
+        var (revision, localSite, sites, unlinked, open, lost, warnings, unshared, failovers, unfit) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
             localSite?.Name,
@@ -40,9 +40,24 @@ internal static class SiteList
             localSite?.Format ?? PageFormats.First,
             [.. warnings.Select(static warning => warning.Text)],
             [.. unshared.Select(static table => ToBody(table.Name, table.Definition.SharingEnd!))],
+            [.. failovers.Select(ToBody)],
+            unfit,
             [.. sites.Select(site => ToBody(site, call.Api.Time))]
         );
         return call.EndJsonAsync(body, ResponseJson.Default.SitesBody);
+    }
+
+    private static SiteFailoverBody ToBody(FailoverStatus status)
+    {
+        var (site, to, turn, phase, isForced) = status.Failover;
+        return new(
+            site,
+            to,
+            phase.ToString().ToLowerInvariant(),
+            isForced,
+            UnixTime.FromMicroseconds(turn),
+            status.Waits
+        );
     }
 
     private static UnsharedTableBody ToBody(string table, SharingEnd end) =>
@@ -130,7 +145,23 @@ internal sealed record SitesBody(
     [Described("The newest format of changes that this site takes: 3 from state version 6 on.")] int Format,
     [Described("Risks for shared rows that stop no link, each with what to do.")] IReadOnlyList<string> Warnings,
     [Described("The tables whose sharing has ended in the last 24 hours.")] UnsharedTableBody[] Unshared,
+    [Described("The failovers between sites that have not ended.")] SiteFailoverBody[] Failovers,
+    [Described("Why the check 'sites' of /readyz fails; null if it passes.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Unfit,
     SiteBody[] Items
+);
+
+internal sealed record SiteFailoverBody(
+    [Described("The site that is or becomes a standby.")] string Site,
+    [Described("The site that takes over.")] string To,
+    [Described("How far it is. A failover rests in standby until its failback.", Words = typeof(FailoverPhase))]
+        string Phase,
+    bool Forced,
+    [Described("When it was requested.")] DateTimeOffset At,
+    [Described("Why the phase does not advance; null if nothing holds it.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Waits
 );
 
 internal sealed record UnsharedTableBody(

@@ -16,13 +16,22 @@ internal static class SitePath
     /// <summary>The suffix of the path that starts a comparison.</summary>
     public const string Compare = "/compare";
 
+    public const string Failover = "/failover";
+    public const string Failback = "/failback";
+
+    /// <summary>The known suffix that follows the site's name in a path; empty for none.</summary>
+    public static string SuffixOf(string path) =>
+        path.LastIndexOf('/') is var slash
+        && slash >= Root.Length
+        && path[slash..] is (Changes or Compare or Failover or Failback) and var suffix
+            ? suffix
+            : "";
+
     /// <summary>Reads a site's name from the path.</summary>
     /// <returns>The validation error; null if it is valid.</returns>
     public static Problem? Read(Call call, out string name)
     {
-        var path = call.Target.Path.AsSpan(Root.Length);
-        path = path.EndsWith(Changes, StringComparison.Ordinal) ? path[..^Changes.Length] : path;
-        path = path.EndsWith(Compare, StringComparison.Ordinal) ? path[..^Compare.Length] : path;
+        var path = call.Target.Path.AsSpan(Root.Length)[..^SuffixOf(call.Target.Path).Length];
         name = PercentEncoding.Decode(path) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
         return NodeName.IsValid(name)
             ? null

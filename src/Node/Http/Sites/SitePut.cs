@@ -118,3 +118,22 @@ internal static class SiteDelete
             ? call.RejectAsync(problem)
             : WritePath.RunAsync(call, new SiteRemoval(name), body: default);
 }
+
+/// <summary><c>POST /v1/sites/{name}/failover</c> and <c>/failback</c>.</summary>
+internal static class SiteFailoverEndpoint
+{
+    public static ValueTask FailOverAsync(Call call) =>
+        RunAsync(
+            call,
+            call.Query.TakeFlag("force", out var isForced) ?? call.Query.RejectUnknown("force"),
+            isForced ? FailoverKind.Forced : FailoverKind.Planned
+        );
+
+    public static ValueTask FailBackAsync(Call call) =>
+        RunAsync(call, call.Query.RejectUnknown(), FailoverKind.Failback);
+
+    private static ValueTask RunAsync(Call call, Problem? ofQuery, FailoverKind kind) =>
+        (SitePath.Read(call, out var name) ?? ofQuery) is { } problem
+            ? call.RejectAsync(problem)
+            : WritePath.RunAsync(call, new FailoverWrite(name, kind), body: default);
+}

@@ -83,6 +83,37 @@ internal static class SiteSpec
             Problems = [Absent],
         };
 
+    public static EndpointSpec FailOver() =>
+        new("failOverSite", "Makes a site a standby, and moves its homes and definitions to this one.")
+        {
+            Description = "It does not wait. This site serves once the list of sites shows the phase `standby`.",
+            Parameters =
+            [
+                _name,
+                InQuery("force", Bool, "Takes over without that site's last writes."),
+                .. RequestHeaders.OfWrites,
+            ],
+            Responses =
+            [
+                new(200, "The failover has begun.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                CommonSpec.Accepted,
+            ],
+            Problems = [Absent, Conflict, NotSupported, DiskFull],
+        };
+
+    public static EndpointSpec FailBack() =>
+        new("failBackSite", "Gives a standby its homes and definitions back, once it has caught up.")
+        {
+            Description = "It does not wait. That site serves once its failover has left the list of sites.",
+            Parameters = [_name, .. RequestHeaders.OfWrites],
+            Responses =
+            [
+                new(200, "The failback has begun.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                CommonSpec.Accepted,
+            ],
+            Problems = [Absent, Conflict, NotSupported, DiskFull],
+        };
+
     public static EndpointSpec Follow() =>
         new("followSite", "Sends the changes of shared tables that the cluster of this name does not have yet.")
         {

@@ -122,6 +122,18 @@ internal static class ReplicationSeries
         Sites,
         "site"
     );
+    public static readonly SeriesDefinition SiteStandby = _all.Gauge(
+        "raftcluster_site_standby",
+        "1 while a site, this one or another, has failed over and is a standby; leader only.",
+        Sites + 1,
+        "site"
+    );
+    public static readonly SeriesDefinition SiteFit = _all.Gauge(
+        "raftcluster_site_fit",
+        "1 while this site passes the check that sites=true adds to /readyz; leader only.",
+        maxLabelSets: 1,
+        "site"
+    );
     public static readonly SeriesDefinition SiteWaiting = _all.Gauge(
         "raftcluster_site_waiting",
         "1 while the link to another site is waiting, by reason; leader only.",

@@ -24,8 +24,20 @@ internal sealed class SitesCollector(
         if (sites() is { IsLeader: true } siteService)
         {
             using var rows = store.Read();
+            var failovers = KnownFailovers.Read(rows);
+            if (OwnSite.Read(rows) is { } self)
+            {
+                writer.Set(ReplicationSeries.SiteStandby, failovers.StandbyOf is null ? 0 : 1, self.Name);
+                writer.Set(ReplicationSeries.SiteFit, siteService.WhyUnfit(rows) is null ? 1 : 0, self.Name);
+            }
+
             foreach (var (site, link, backlog, _, _) in siteService.GetStatuses(rows))
             {
+                writer.Set(
+                    ReplicationSeries.SiteStandby,
+                    failovers.Of(site.Name)?.IsStandby == true ? 1 : 0,
+                    site.Name
+                );
                 writer.Set(ReplicationSeries.SiteLag, link.Lag(time).TotalSeconds, site.Name);
                 writer.Set(ReplicationSeries.SiteBacklog, backlog.Revisions, site.Name);
                 writer.Set(ReplicationSeries.SiteBacklogUse, backlog.Age / siteService.BacklogLimit, site.Name);

@@ -73,33 +73,6 @@ internal sealed class DefinitionSync(LocalSite local)
         return (tables, problem ?? Departures.FindSilentTableError(site, head) ?? CheckHistoryAheadOfClock(tables));
     }
 
-    /// <summary>
-    /// Adopts the other site's changes of the homes (which site writes which rows). Call it only after all writes that
-    /// the other site made before that change have arrived, so that a new home starts with the latest rows.
-    /// </summary>
-    public async Task AdoptHomesAsync(LinkedTable table, string self, string remoteSite, CancellationToken stop)
-    {
-        var localDefinition = table.Local.Definition;
-        if (localDefinition.Homes.IsEmpty)
-        {
-            return;
-        }
-
-        // For each key prefix, the home that has moved more often wins. A home that is handed to this site is adopted
-        // only from the site that hands it over, unless that one is no longer among the table's sites.
-        var merged = HomeDefinition.Merge(
-            localDefinition.Homes,
-            table.RemoteDefinition.Homes,
-            self,
-            remoteSite,
-            localDefinition.Sites
-        );
-        if (!merged.SequenceEqual(localDefinition.Homes))
-        {
-            _ = await local.DefineAsync(table.Local.Name, table.Local, localDefinition with { Homes = merged }, stop);
-        }
-    }
-
     /// <summary>All three helpers cache their results by table. Those of dropped tables must not accumulate.</summary>
     private void ClearCachesIfTablesAreGone(PageHead head)
     {

@@ -56,7 +56,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         // 6. This site was upgraded, and can use newer merge rules.
         if (ShouldAdoptNewerRules(self, storedOther, head))
         {
-            await local.AdoptRulesAsync(rules: self.Format, stop);
+            await local.AdoptRulesAsync(NewestRulesOf(self), stop);
             return true;
         }
 
@@ -126,8 +126,10 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         // MergeRulesVersion is null for version 1. A site of release 0.2.0 accepts only the first page format.
         var currentRules = self.MergeRulesVersion ?? 1;
         var sharesWithLaterRelease = PageFeatures.Of(storedOther.Format).NewerMergeRules && !head.Tables.IsEmpty;
-        return self.Format > currentRules && sharesWithLaterRelease;
+        return NewestRulesOf(self) > currentRules && sharesWithLaterRelease;
     }
+
+    private static byte NewestRulesOf(OwnSite self) => Math.Min(self.Format, PageFormats.OfNewestRules);
 
     /// <summary>Records that the other site now accepts another page format, as after an upgrade.</summary>
     private Task<SiteRow> StoreRemoteFormatAsync(

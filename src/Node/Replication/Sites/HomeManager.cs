@@ -90,7 +90,9 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
         // Two sites must never write one row. So only the table's owner takes over, and only if all sites agree.
         vacantHomes.RemoveAll(home => remoteDefinitions.Exists(remote => !IsVacantIn(remote, home)));
         var isTableOwner = current.Sites[0] == self;
-        return isTableOwner && vacantHomes.Count > 0 ? WithHomesMoved(current, vacantHomes, self) : null;
+        return isTableOwner && vacantHomes.Count > 0
+            ? HomeDefinition.Move(current, vacantHomes.Contains, self, from: null)
+            : null;
     }
 
     /// <summary>
@@ -99,21 +101,6 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     /// </summary>
     private static bool IsVacantIn(TableDefinition remote, TableHome home) =>
         !remote.Sites.Contains(home.Site) && remote.Homes.Contains(home);
-
-    /// <summary>
-    /// Moves homes to a site. <c>Turn</c> counts a home's moves, and other sites adopt the higher count. <c>From</c>
-    /// would name a site that hands the home over, and whose writes must arrive first. Here there is none.
-    /// </summary>
-    private static TableDefinition WithHomesMoved(TableDefinition definition, List<TableHome> moved, string site) =>
-        definition with
-        {
-            Homes =
-            [
-                .. definition.Homes.Select(home =>
-                    moved.Contains(home) ? new TableHome(home.Prefix, site, Turn: home.Turn + 1, From: null) : home
-                ),
-            ],
-        };
 
     /// <summary>
     /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.

@@ -82,7 +82,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
 
         Task<SitePage> GetCopyPageAsync(string query)
         {
-            status.NoteCopying(transfer.Table);
+            status.NoteCopying(transfer.Table, transfer.LacksRows);
 
             if (++requestCount >= RequestsThatProveProgress)
             {

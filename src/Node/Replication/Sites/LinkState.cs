@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <param name="Fault">Why it is stalled; null if it is not.</param>
 /// <param name="CaughtUpAt">
-/// The last timestamp as of which all of the site's changes have arrived, or when the link started.
+/// The last timestamp as of which all of the site's changes have arrived. It may precede the link's start.
 /// </param>
 internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
 {
@@ -35,6 +35,14 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
 
     /// <summary>How many of its revisions were not processed yet.</summary>
     public long Behind { get; init; }
+
+    /// <summary>
+    /// Whether this site lacks too much of the other to serve clients; null until a page has shown it.
+    /// </summary>
+    public bool? IsFarBehind { get; init; }
+
+    /// <summary>How many attempts have failed since the link started.</summary>
+    public long Failures { get; init; }
 
     /// <summary>The table that is being copied; null for none.</summary>
     public string? Copying { get; init; }
@@ -83,4 +91,10 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// <summary>For how long changes of the site may have been missing here.</summary>
     public TimeSpan Lag(TimeProvider time) =>
         Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(CaughtUpAt);
+
+    /// <summary>
+    /// Whether the link has failed, and not merely at one of the site's addresses just after its start.
+    /// </summary>
+    public bool HasFailed(SiteRow site) =>
+        Fault is { Reason: not LinkReason.Starting } && (LastResponseAt is not null || Failures >= site.Urls.Length);
 }

@@ -8,6 +8,10 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
 {
     private const int ClockOffsetSamples = 4;
 
+    // A site is far behind from the first lag on, until it is below the second. The gap keeps a load balancer steady.
+    private static readonly TimeSpan _farLag = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _nearLag = TimeSpan.FromSeconds(1);
+
     /// <summary>How far the other site's clock was ahead of this site's, in each of the last few responses.</summary>
     private readonly Queue<TimeSpan> _clockOffsets = new();
 
@@ -19,12 +23,67 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
     /// For example, at 12:00:00 the other site is at revision 500. Two seconds later the link has applied 520, and the
     /// site is at 600. The link has then caught up as of 12:00:00, and its next target is 600 at 12:00:02.
     /// </remarks>
-    private (long Revision, long At) _catchUpTarget;
+    private (long Revision, long At) _catchUpTarget = (0, long.MinValue);
+
+    /// <summary>
+    /// The timestamp of the last write of the other site that was here when the link started; null if there was none.
+    /// </summary>
+    private long? _storedAt;
+
+    /// <summary>Whether <see cref="LinkState.CaughtUpAt"/> is known. Until then it is the link's start.</summary>
+    private bool _knowsLag;
 
     /// <summary>The link's status. Safe to read from any thread.</summary>
     public LinkState State { get; private set; } = LinkState.NotContacted(time);
 
-    public void NoteCopying(string? table) => State = State with { Copying = table };
+    /// <param name="lacksRows">
+    /// Whether the copy brings rows. A copy back from a site that was just filled does not.
+    /// </param>
+    public void NoteCopying(string? table, bool lacksRows) =>
+        State = State with { Copying = table, IsFarBehind = lacksRows || State.IsFarBehind == true };
+
+    /// <param name="now">This site's clock, in microseconds since 1970.</param>
+    public void NoteStoredPosition(SiteRow site, long now) =>
+        _storedAt ??= site.Mark is { } mark ? Ago(Between(mark.Time, now)) : null;
+
+    /// <summary>Without a response, everything after the stored position may be missing.</summary>
+    public void NoteFailure(LinkException fault)
+    {
+        ReportFault(fault);
+        State = State with
+        {
+            Failures = State.Failures + 1,
+            CaughtUpAt = _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt,
+        };
+    }
+
+    /// <summary>
+    /// Publishes the lag that a head shows, because a page may take long to arrive and to be applied.
+    /// </summary>
+    public void NoteMissing(SiteRow site, PageHead head)
+    {
+        // Under another id, or before the first copy, the page does not continue what is here.
+        if (head.Site.Id != site.Id || site.Copied.IsEmpty)
+        {
+            return;
+        }
+
+        if (head.Next == PageHead.Compacted)
+        {
+            var caughtUpAt = _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt;
+            State = State with { IsFarBehind = true, CaughtUpAt = caughtUpAt };
+        }
+        else if (head.FirstTime is { } first && AgeOf(first, head) is var age && age > _farLag)
+        {
+            State = State with
+            {
+                IsFarBehind = true,
+                Behind = head.Revision - (head.Before?.Revision ?? site.Position),
+                CaughtUpAt = State.Fault?.Reason == LinkReason.Definition ? State.CaughtUpAt : Ago(age),
+            };
+            _knowsLag = true;
+        }
+    }
 
     /// <summary>Null once the comparison has ended.</summary>
     public void NoteComparing(ComparedRows? findings) => State = State with { Comparing = findings };
@@ -73,9 +132,21 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
         // With a fault or a pending copy, some table lacks changes, whatever the link's position.
         var followsAllTables = State.Fault is null && tableToCopy is null;
         var caughtUpAt = State.CaughtUpAt;
+
+        // The oldest write that is missing is no older than the last one that has arrived.
+        var lag =
+            isAtNewest ? TimeSpan.Zero
+            : head.Last is { } last ? AgeOf(last.Time, head)
+            : (TimeSpan?)null;
+        if (followsAllTables && lag is { } known)
+        {
+            caughtUpAt = _knowsLag ? Math.Max(caughtUpAt, Ago(known)) : Ago(known);
+            _knowsLag = true;
+        }
+
         if (followsAllTables && (isAtNewest || hasPassedTarget))
         {
-            // The link has caught up as of now, or as of the target's time. Before the first target that time is 0.
+            // The link has caught up as of now, or as of the target's time.
             caughtUpAt = isAtNewest ? now : Math.Max(caughtUpAt, _catchUpTarget.At);
             _catchUpTarget = (head.Revision, now);
         }
@@ -83,6 +154,10 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
         State = State with
         {
             Behind = revisionsBehind,
+            IsFarBehind =
+                lag > _farLag ? true
+                : lag < _nearLag ? false
+                : State.IsFarBehind,
             CaughtUpAt = caughtUpAt,
             Copying = tableToCopy,
             RemoteRound = head.Round,
@@ -118,6 +193,14 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
 
         State = State with { Fault = fault };
     }
+
+    /// <summary>The age of one of the other site's times, by its own clock or its log's.</summary>
+    private static TimeSpan AgeOf(long then, PageHead head) => Between(then, Math.Max(head.Clock, head.Time));
+
+    private static TimeSpan Between(long then, long now) =>
+        TimeSpan.FromMicroseconds(now - Math.Min(Math.Max(0, then), now));
+
+    private long Ago(TimeSpan age) => time.GetTimestamp() - (long)(age.TotalSeconds * time.TimestampFrequency);
 
     [LoggerMessage(2301, LogLevel.Warning, "the link to the site {Site} waits: {Why}")]
     private static partial void LogWaits(ILogger log, string site, string why);

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -16,4 +17,9 @@ internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition
     /// ids (bases) that the two sites drew when they started to share the table.
     /// </summary>
     public CopiedTable CopyRecord => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
+
+    public bool HasOtherHomes =>
+        !Local.Definition.Homes.IsEmpty && !Local.Definition.Homes.SequenceEqual(RemoteDefinition.Homes);
+
+    public HomeMove WithHomes(ImmutableArray<TableHome> homes) => new(Local, Local.Definition with { Homes = homes });
 }

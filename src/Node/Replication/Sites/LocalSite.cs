@@ -43,6 +43,9 @@ internal sealed partial record LocalSite(
     /// <summary>The revision that this node had applied when it became the leader.</summary>
     public Func<long> LeaderSince { get; init; } = static () => 0;
 
+    /// <summary>Makes the leader advance the failovers now, instead of at its next poll.</summary>
+    public Action Wake { get; init; } = static () => { };
+
     /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 

@@ -29,7 +29,7 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
     /// <summary>Whether all changes were read.</summary>
     public bool IsAtEnd { get; private set; }
 
-    /// <summary>Reads the head and the first changes.</summary>
+    /// <summary>Reads only the head, so that the link can act on it while the changes are on their way.</summary>
     /// <param name="response">The response, which it disposes.</param>
     /// <param name="format">The newest page format that this site accepts.</param>
     /// <param name="idleTimeout">How long the connection may be idle.</param>
@@ -46,12 +46,21 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
         // The extra byte leaves space for the read that finds the end, so the buffer need not grow for it.
         _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, MaxInitialBufferBytes) + 1);
         _body = await response.Content.ReadAsStreamAsync(stop);
-        await FillAsync(maxBytes, stop);
-        // The head may be longer than one chunk, and must be complete before it is parsed.
+
+        // The first bytes have the head's length.
+        await FillAsync(SitePage.StartOfChanges([]), stop);
         await FillAsync(SitePage.StartOfChanges(_bytes.WrittenSpan), stop);
-        var page = SitePage.Read(_bytes.WrittenMemory, format);
+        return SitePage.Read(_bytes.WrittenMemory, format) with { Changes = default };
+    }
+
+    /// <summary>Reads the changes that follow the head.</summary>
+    public async Task<ReadOnlyMemory<byte>> ReadFirstAsync(CancellationToken stop)
+    {
+        await FillAsync(maxBytes, stop);
+        var changes = _bytes.WrittenMemory[(int)SitePage.StartOfChanges(_bytes.WrittenSpan)..];
+
         // A page that was read to its end has no partial change, so it needs no joining.
-        return IsAtEnd ? page : page with { Changes = _joiner.Add(page.Changes.Span, isLast: false) };
+        return IsAtEnd ? changes : _joiner.Add(changes.Span, isLast: false);
     }
 
     /// <summary>Reads the next changes.</summary>

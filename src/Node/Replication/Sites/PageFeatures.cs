@@ -71,6 +71,9 @@ internal readonly struct PageFeatures
     /// <summary>It issues and accepts session tokens that are valid at other sites too.</summary>
     public bool Sessions => _format >= PageFormats.Fourth;
 
+    /// <summary>It can be a standby, and takes its own steps of a <see cref="SiteFailover"/>.</summary>
+    public bool Failovers => _format >= PageFormats.Fifth;
+
     /// <summary>The features of a page format, or of the merge rules' version with that number. Null means 1.</summary>
     public static PageFeatures Of(int? format) => new(format ?? PageFormats.First);
 }

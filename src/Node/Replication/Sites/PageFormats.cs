@@ -33,6 +33,12 @@ internal static class PageFormats
     /// </summary>
     public const byte Fourth = 4;
 
+    /// <summary>Says that the site heeds the failovers in a head. A site accepts it from state version 8 on.</summary>
+    public const byte Fifth = 5;
+
+    /// <summary>The last format that came with new merge rules.</summary>
+    public const byte OfNewestRules = Fourth;
+
     // State versions are numbers of entry formats. These are 5, 6 and 7.
     private const int StateVersionOfSecond = EntryFormats.OfSharedExpiry;
     private const int StateVersionOfThird = EntryFormats.OfHeldVersions;
@@ -46,7 +52,8 @@ internal static class PageFormats
     public static byte OfNode(int stateVersion) =>
         stateVersion switch
         {
-            >= StateVersionOfFourth => Fourth,
+            >= EntryFormats.OfFailovers => Fifth,
+            StateVersionOfFourth => Fourth,
             StateVersionOfThird => Third,
             StateVersionOfSecond => Second,
             _ => First,

@@ -72,6 +72,14 @@ internal sealed record PageHead(
     /// </summary>
     public ImmutableArray<OriginReturn>? Returns { get; init; }
 
+    /// <summary>The failovers that it knows of (<see cref="KnownFailovers"/>); null for none.</summary>
+    public ImmutableArray<SiteFailover>? Failovers { get; init; }
+
+    /// <summary>
+    /// The time of the first transaction of a page of the log that has changes; null for none, or if not reported.
+    /// </summary>
+    public long? FirstTime { get; init; }
+
     /// <summary>
     /// The size of the largest transaction, with the rows that it replaces, that its disks have space for now; null if
     /// not reported.

@@ -59,11 +59,16 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
         var page = await client.GetPageAsync(self, name, url, query, options, idleTimeout, body, stop);
         ThrowIfOtherCluster(site, page.Head);
         var ahead = TimeSpan.FromMicroseconds(page.Head.Clock - local.Now);
-        // Record the response first, so that the link's status shows the clock offset even if the page is rejected.
+        // These come first, because they hold even if the page is rejected.
+        await WriteFence.ApplyAsync(local, self.Name, site, page.Head, stop);
         status.NoteResponse(page.Head, ahead);
+        status.NoteMissing(site, page.Head);
         // The write with the later time wins a conflict, so a site whose clock is more than a minute ahead is rejected.
         return ahead <= IncomingChanges.MaxClockLead
-            ? page
+            ? page with
+            {
+                Changes = await body.ReadFirstAsync(stop),
+            }
             : throw new LinkException(
                 LinkReason.Clock,
                 $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, "

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
@@ -22,6 +23,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 internal static class SharingChange
 {
+    /// <summary>
+    /// After a forced failover, a change raises the edition by this much. It then wins over the changes that the lost
+    /// owner has not sent, where equal editions would stop the table.
+    /// </summary>
+    private const int StepPastLostOwner = 1000;
+
     /// <summary>Whether a definition is the stored one, apart from lacking its sites and perhaps its rules.</summary>
     /// <param name="before">The current definition, which is shared.</param>
     /// <param name="requested">A definition without <c>sites</c>.</param>
@@ -37,7 +44,14 @@ internal static class SharingChange
     /// <param name="after">The new definition.</param>
     /// <param name="now">The time, in microseconds since 1970.</param>
     /// <param name="isImplied">Whether a request omits <c>sites</c>. One that states them confirms the end.</param>
-    public static TableDefinition RecordEnd(TableDefinition? before, TableDefinition after, long now, bool isImplied)
+    /// <param name="forcedAt">The current revision if the change is forced, for <see cref="ResumeRule"/>.</param>
+    public static TableDefinition RecordEnd(
+        TableDefinition? before,
+        TableDefinition after,
+        long now,
+        bool isImplied,
+        long? forcedAt = null
+    )
     {
         var isShared = !after.Sites.IsEmpty;
         if (isShared)
@@ -48,13 +62,38 @@ internal static class SharingChange
         var endsNow = before is { Sites.IsEmpty: false };
         if (endsNow)
         {
-            return after with { SharingEnd = new SharingEnd(now, isImplied) };
+            var end = new SharingEnd(now, isImplied) { Forced = forcedAt is { } at ? (before!.Conflicts, at) : null };
+            return after with { SharingEnd = end };
         }
 
         // The table stays unshared. An earlier end stays implied until a request confirms it.
         var earlier = before?.SharingEnd;
         var carriedOver = earlier is null ? null : earlier with { IsImplied = earlier.IsImplied && isImplied };
         return after with { SharingEnd = carriedOver };
+    }
+
+    /// <summary>
+    /// Gives a table its former conflict rule when it is shared with the replacement of a lost site: the last sharing
+    /// was ended by force, and a site of the new one was not linked then. This site is the home of all rows.
+    /// </summary>
+    /// <param name="after">A definition that states no rule.</param>
+    public static TableDefinition ResumeRule(IRowReader rows, TableDefinition? before, TableDefinition after)
+    {
+        if (before?.SharingEnd?.Forced is not var (rule, endedAt) || OwnSite.Read(rows)?.Name is not { } self)
+        {
+            return after;
+        }
+
+        return after.Sites.All(site => site == self || LinkedAt(site) <= endedAt)
+            ? after
+            : after with
+            {
+                Conflicts = rule,
+                Homes = rule == ConflictRule.Home ? [new TableHome("", self, Turn: 1, From: null)] : [],
+            };
+
+        long? LinkedAt(string site) =>
+            rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(site), rows.Position.Revision)?.Created;
     }
 
     /// <summary>
@@ -168,6 +207,12 @@ internal static class SharingChange
             );
         }
 
+        var failovers = KnownFailovers.Read(rows);
+        if (KeepHomesFromStandbys(failovers, before, isForced, ref after) is { } standbyError)
+        {
+            return standbyError;
+        }
+
         // Only the site that writes a home's rows now may give that home away, unless the change is forced.
         if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } homeError)
         {
@@ -176,8 +221,46 @@ internal static class SharingChange
 
         after = after with { Homes = homes };
         return before is { Sites.IsEmpty: false }
-            ? ContinueSharing(before, self, isForced, ref after)
+            ? ContinueSharing(before, self, failovers, isForced, ref after)
             : StartSharing(rows, currentTable, self, ref after);
+    }
+
+    /// <summary>
+    /// Leaves a home where it is if a definition gives it to a standby. A service that states its homes at each start
+    /// must neither fail nor undo a failover. A forced move is an operator's, and is rejected.
+    /// </summary>
+    private static ValidationError? KeepHomesFromStandbys(
+        KnownFailovers failovers,
+        TableDefinition? before,
+        bool isForced,
+        ref TableDefinition after
+    )
+    {
+        foreach (var home in after.Homes)
+        {
+            var current = before?.Homes.FirstOrDefault(other => other.Prefix == home.Prefix);
+            if (
+                current is null
+                || current.Site == home.Site
+                || failovers.OfStandby(home.Site, after) is not { } failover
+            )
+            {
+                continue;
+            }
+
+            if (isForced || !after.Sites.Contains(current.Site))
+            {
+                return new ValidationError(
+                    JsonPaths.Member("home", home.Prefix),
+                    $"can't move to {home.Site}, which is a standby: run 'raftctl site failback {home.Site}'. If "
+                        + $"{failover.To} is lost, run 'raftctl site failover {failover.To} --force'"
+                );
+            }
+
+            after = after with { Homes = after.Homes.Replace(home, current) };
+        }
+
+        return null;
     }
 
     /// <summary>A site that is too old for the columns' types. One that has never responded (id 0) passes.</summary>
@@ -257,17 +340,27 @@ internal static class SharingChange
     private static ValidationError? ContinueSharing(
         TableDefinition before,
         string self,
+        KnownFailovers failovers,
         bool isForced,
         ref TableDefinition after
     )
     {
         // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
         var isUnchanged = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-        after = after with { Sharing = NextSharing(before.Sharing, isUnchanged, isForced) };
-        var isOwner = before.Sites[0] == self;
-        if (isUnchanged || isOwner)
+        var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
+        after = after with { Sharing = NextSharing(before.Sharing, isUnchanged, isForced, step) };
+        var owner = failovers.OwnerOf(before, self);
+        if (isUnchanged || owner == self)
         {
             return null;
+        }
+
+        if (owner != before.Sites[0] && !isForced)
+        {
+            return new ValidationError(
+                "sites",
+                $"names {before.Sites[0]} first, which has failed over: change the table at {owner}"
+            );
         }
 
         // This site is not the owner, so the change is rejected unless it is forced. A forced one makes this site the
@@ -287,11 +380,11 @@ internal static class SharingChange
     }
 
     /// <summary>The sharing state of a table that stays shared. A changed definition gets the next edition.</summary>
-    private static TableSharing NextSharing(TableSharing sharing, bool isUnchanged, bool isForced)
+    private static TableSharing NextSharing(TableSharing sharing, bool isUnchanged, bool isForced, int step)
     {
         if (!isUnchanged)
         {
-            return sharing with { Edition = sharing.Edition + 1 };
+            return sharing with { Edition = sharing.Edition + step };
         }
 
         // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has

@@ -81,7 +81,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// How long the connection may be idle. The complete response has no limit, because a long transaction on a slow
     /// link takes its time.
     /// </param>
-    /// <param name="body">Takes ownership of the response. The caller reads the remaining changes from it.</param>
+    /// <param name="body">Takes ownership of the response. The caller reads the changes from it.</param>
     public async Task<SitePage> GetPageAsync(
         OwnSite self,
         string site,

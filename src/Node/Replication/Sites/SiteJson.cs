@@ -17,6 +17,7 @@ namespace RaftCluster.Node.Replication.Sites;
 [JsonSerializable(typeof(PageHead))]
 [JsonSerializable(typeof(SiteRow))]
 [JsonSerializable(typeof(OwnSite))]
+[JsonSerializable(typeof(KnownFailovers))]
 [JsonSerializable(typeof(TableLineage))]
 [JsonSerializable(typeof(ImmutableArray<CopiedTable>), TypeInfoPropertyName = "CopiedTables")]
 [JsonSerializable(typeof(ImmutableArray<OriginReturn>), TypeInfoPropertyName = "OriginReturns")]

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine.Storage;
 
@@ -110,6 +111,7 @@ internal sealed class SiteLink
         var (self, site) = ReadSites();
         ThrowIfSuspended(self, site);
         _cursor.ResetIfRowChanged(site);
+        _status.NoteStoredPosition(site, _local.Now);
 
         // 1. Fetch the head and the first changes. A page can be larger than memory, so "body" streams the rest.
         var query = QueryOfNextPage();
@@ -134,6 +136,16 @@ internal sealed class SiteLink
 
         // 4. A table needs its initial copy before the link can follow it, that is, apply its changes.
         var followed = InitialCopies.FindFollowed(replicable, site);
+
+        // Step 1 could not tell that a table without any copy is the same at both sites.
+        if (
+            followed.Count < replicable.Count
+            && await WriteFence.DropLostHomesAsync(_local, self.Name, _name, replicable, stop)
+        )
+        {
+            return;
+        }
+
         if (_copies.FindDue(replicable, followed) is { Count: > 0 } tablesToCopy)
         {
             if (!await _copies.RunAsync(self, site, tablesToCopy, followed.Count > 0, head, problem, stop))
@@ -171,6 +183,10 @@ internal sealed class SiteLink
         // Publish the link's status. Any earlier fault has ended, so only the problem, if any, is left to show.
         _status.ReportFault(problem);
         _status.NoteApplied(head, followed, tableToCopy: replicable.Except(followed).FirstOrDefault()?.Local.Name);
+        if (head.Failovers?.Any(static failover => failover.IsMoving) == true)
+        {
+            _local.Wake();
+        }
 
         // 6. Advance a comparison, if one is due.
         (self, site) = ReadSites();
@@ -207,9 +223,24 @@ internal sealed class SiteLink
         CancellationToken stop
     )
     {
-        foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
+        var moves = followed
+            .Where(table => table.HasOtherHomes && table.Advertised.Revision < head.Next)
+            .Select(table =>
+                table.WithHomes(
+                    HomeDefinition.Merge(
+                        table.Local.Definition.Homes,
+                        table.RemoteDefinition.Homes,
+                        self.Name,
+                        _name,
+                        table.Local.Definition.Sites
+                    )
+                )
+            )
+            .ToList();
+        if (moves.Count > 0 && await _local.MoveHomesAsync(self.Name, _local.ReadFailovers(), moves, stop))
         {
-            await _definitions.AdoptHomesAsync(table, self.Name, _name, stop);
+            // A standby passes on the homes that reach it.
+            _local.Wake();
         }
     }
 
@@ -229,7 +260,7 @@ internal sealed class SiteLink
         var fault = LinkException.Of(failed);
         if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
         {
-            _status.ReportFault(fault);
+            _status.NoteFailure(fault);
         }
 
         _requests.NoteFailure(failed);

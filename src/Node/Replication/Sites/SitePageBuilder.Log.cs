@@ -41,7 +41,7 @@ internal sealed partial class SitePageBuilder
     private bool _hasSharedChange;
 
     /// <summary>
-    /// Whether <see cref="ReadLog"/> met a change of a table definition, which the site may need to know.
+    /// Whether <see cref="ReadLog"/> met a change of a definition or a failover, which the head reports.
     /// </summary>
     public bool SawDefinitionChange { get; private set; }
 
@@ -71,6 +71,7 @@ internal sealed partial class SitePageBuilder
 
         var next = from;
         var last = before;
+        var firstTime = (long?)null;
         using var iterator = _rows.Changes(new ChangePosition(from));
         // Removals of rows are not sent, so a range that was removed at once need not be expanded into its rows.
         iterator.ShowsRanges = true;
@@ -81,13 +82,14 @@ internal sealed partial class SitePageBuilder
             _resumeAt = AddTransaction(iterator, progress: default);
             next = iterator.Revision + 1;
             last = LinkPosition.Of(_rows, iterator);
+            firstTime ??= _changeCount > 0 ? iterator.Time : null;
         }
 
         var head = Head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
 
         // A session at the site may wait for this page if it has a shared change, or may have one in a later chunk.
         var isAwaited = PageFeatures.Of(Format).Sessions && (_hasSharedChange || HasMoreChunks);
-        return PageOf(head with { IsAwaited = isAwaited });
+        return PageOf(head with { IsAwaited = isAwaited, FirstTime = firstTime });
     }
 
     /// <summary>
@@ -172,7 +174,9 @@ internal sealed partial class SitePageBuilder
 
         // $sites has the links' positions, $tables the definitions, and $versions the records of shared rows.
         _hasOtherThanPositions |= !iterator.Table.SequenceEqual("$sites"u8);
-        SawDefinitionChange |= iterator.Table.SequenceEqual("$tables"u8);
+        SawDefinitionChange |=
+            iterator.Table.SequenceEqual("$tables"u8)
+            || (iterator.Table.SequenceEqual("$sites"u8) && iterator.Key.SequenceEqual(SharedRows.FailoversKey));
         _hasSharedChange |= SiteRevisions.IsShared(iterator.Table, iterator.Key);
         progress.WritesRecords |= iterator.Table.SequenceEqual("$versions"u8);
         progress.DropsLostVersion |= DropsLostVersion(iterator);

@@ -168,6 +168,7 @@ internal sealed partial class SitePageBuilder
             // The number of the last comparison that this site has started, and what the last finished one found.
             Round = pulled.Round,
             Compared = pulled.Compared,
+            Failovers = KnownFailovers.Read(_rows).All is { IsEmpty: false } failovers ? failovers : null,
             // How far this site has the changes of third sites, which its pages pass on.
             Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
             // These two tell the requester why a table is missing from Tables.

@@ -120,6 +120,7 @@ internal sealed partial class SiteService
         // running, and does not block writes needlessly if it becomes the leader.
         await _origin.ShowChoiceAsync(leadershipEnded);
         Warnings.LogNew();
+        await AdvanceFailoversAsync(leadershipEnded);
     }
 
     private void StartLink(string site, CancellationToken leadershipEnded)

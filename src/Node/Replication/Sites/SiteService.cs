@@ -51,6 +51,7 @@ internal sealed partial class SiteService : IAsyncDisposable
         _local = local with
         {
             AdvertisedBy = AdvertisedBy,
+            Wake = Wake,
             LeaderSince = () => Volatile.Read(ref _leaderSince),
         };
         _options = options;

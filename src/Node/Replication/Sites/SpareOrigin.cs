@@ -216,8 +216,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>
-    /// A link has a <c>CaughtUpHead</c> once it has reached the other site's newest revision. The fault <c>Starting</c>
-    /// only means that it has no result yet.
+    /// A link has a <c>CaughtUpHead</c> once it has reached the other site's newest revision.
     /// </summary>
     private bool HasEachLinkCaughtUpOrFailed()
     {
@@ -225,7 +224,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return SiteRow
             .ReadAll(rows)
             .Others.All(site =>
-                linkOf(site.Name) is { CaughtUpHead: not null } or { Fault.Reason: not LinkReason.Starting }
+                linkOf(site.Name) is { } link && (link.CaughtUpHead is not null || link.HasFailed(site))
             );
     }
 

@@ -66,6 +66,13 @@ internal sealed class TableTransfer(
 
     public long Revision => revision;
 
+    /// <summary>Whether the tables were empty here, or a page has had a row that is missing.</summary>
+    public bool LacksRows
+    {
+        get => field || _wereTablesEmpty == true;
+        private set;
+    }
+
     /// <summary>The table that is being copied; the last one once all pages have arrived.</summary>
     public string Table => copies[Math.Min(_tableIndex, copies.Count - 1)].Table;
 
@@ -198,6 +205,7 @@ internal sealed class TableTransfer(
             var record = IncomingChanges.ParseAndValidateCopied(change, table.Local, now, rows);
             if (_wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, change.Kind, record))
             {
+                LacksRows |= change.Kind == SiteChangeKind.Row;
                 _buffered.Add(rows, change, record);
                 _buffered.EndChunkIfFull();
             }

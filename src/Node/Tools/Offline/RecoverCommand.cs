@@ -213,10 +213,7 @@ internal static class RecoverCommand
         }
 
         output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {folder.Path}");
-        output.WriteLine(
-            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT "
-                + $"--join {identity.Http}"
-        );
+        output.WriteLine(RestoreReport.HowToAddNodes);
         if (recovery.Site is { } site)
         {
             output.WriteLine(site.Describe());

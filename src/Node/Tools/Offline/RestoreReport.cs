@@ -16,6 +16,13 @@ namespace RaftCluster.Node.Tools.Offline;
 internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Restored restored)
 {
     /// <summary>
+    /// The folder's own address may be that of the live cluster, whose copy this is. So the command has a placeholder.
+    /// </summary>
+    public static string HowToAddNodes =>
+        $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join FIRST-URL\n"
+        + "FIRST-URL is where this first node now runs. With an address of the old cluster, a node joins that one.";
+
+    /// <summary>
     /// Warns about tables without a leader. Their rows are not in the log's history, so they come from one backup file,
     /// as they were when it was made, whatever revision is restored.
     /// </summary>
@@ -119,10 +126,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} "
                 + $"--peer {identity.Peer}"
         );
-        output.WriteLine(
-            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join "
-                + $"{identity.Http}"
-        );
+        output.WriteLine(HowToAddNodes);
         output.WriteLine(
             $"Run it as the folder's owner, {Environment.UserName}. Give every node its options for TLS, tokens and "
                 + "backups, but no --members."

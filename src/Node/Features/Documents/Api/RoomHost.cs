@@ -64,10 +64,10 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             WarnOfEffects(name, write);
         }
 
-        // A site that is still catching up with the others can't write some shared rows yet (TooManyOrigins). That ends
+        // A standby, or a site that is still catching up with the others, can't write some shared rows yet. That ends
         // by itself, although its problem code, NotHome, is otherwise permanent.
         var isSiteCatchingUp =
-            decision.Proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TooManyOrigins } };
+            decision.Proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: var kind } } && kind.IsOfSiteState();
 
         // Editors reconnect after the close codes Restart and Later. A permanent rejection has the code Rejected plus
         // an HTTP status. IsForSpace tells the room that a fold may help: replacing the document's many rows with one

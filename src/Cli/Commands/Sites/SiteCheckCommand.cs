@@ -1,0 +1,201 @@
+using System.CommandLine;
+using System.Text.Json;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// <c>raftctl site check</c>, which a planned failover and a failback run too. It reads both sites as an administrator,
+/// because a link's token must not open another site's tokens and unshared tables.
+/// </summary>
+internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
+{
+    private readonly Option<bool> _create = new("--create")
+    {
+        Description = "Copies the missing definitions and tokens. It replaces none, and copies no rows.",
+    };
+    private readonly Option<string[]> _ignore = new("--ignore")
+    {
+        Description = "Leaves out an object or a kind, as the check names it: token/ops, or issuer. May be repeated.",
+        HelpName = "name",
+    };
+    private readonly Option<string[]> _urls = new("--their-endpoints")
+    {
+        Description = "The nodes of the other cluster, if the link's addresses can't be reached from here.",
+        HelpName = "urls",
+    };
+    private readonly Option<string?> _token = SiteAddCommand.TheirTokenFile();
+    private readonly Option<string?> _authorities = SiteAddCommand.TheirCa();
+
+    internal Command Create(Argument<string> name)
+    {
+        var command = WithOptions(
+            new Command(
+                "check",
+                "Lists the tables, indexes, tokens, issuers and subscriptions of another site that this one lacks.\n"
+                    + "The exit code is 8 if there are any, and 4 if the link waits."
+            )
+            {
+                name,
+            }
+        );
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) => RunAsync(context, client, context.Parsed.GetRequiredValue(name))
+            )
+        );
+        return command;
+    }
+
+    internal Command WithOptions(Command command)
+    {
+        Array.ForEach<Option>([_create, _ignore, _urls, _token, _authorities], command.Add);
+        _urls.Validators.Add(result =>
+        {
+            if (SiteAddCommand.ParseUrls(result.GetValueOrDefault<string[]>(), []) is { } invalid)
+            {
+                result.AddError($"'{invalid}' is no address of a node: http://host:port");
+            }
+        });
+        return command;
+    }
+
+    internal static int FailAsUnknown(CommandContext context, SiteList sites, string name) =>
+        name == sites.Name
+            ? context.Fail(
+                ExitCodes.Rejected,
+                "same-name",
+                $"{name} is this site",
+                "Run the command at the site that takes over: --endpoints URL"
+            )
+            : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{name}'");
+
+    internal RaftClusterClient Connect(CommandContext context, SiteInfo site)
+    {
+        var (parsed, urls) = (context.Parsed, new List<Uri>());
+        _ = SiteAddCommand.ParseUrls(parsed.GetValue(_urls) ?? [], urls);
+        return new(
+            globals.ClientOptions(
+                parsed,
+                terminal,
+                [.. urls.Count > 0 ? urls : site.Urls],
+                parsed.GetValue(_token),
+                parsed.GetValue(_authorities)
+            )
+        );
+    }
+
+    /// <summary>Compares this site with another, creates what was asked for, and prints a line for each gap.</summary>
+    /// <remarks><paramref name="target"/> is the one of the two sites that must have everything.</remarks>
+    /// <returns>The gaps that remain, or why the other site can't be read.</returns>
+    internal async Task<(List<SiteGap> Open, Failure? Failure)> CompareAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string self,
+        SiteInfo site,
+        string target,
+        bool mayCreate
+    )
+    {
+        var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
+        using var other = Connect(context, site);
+        SiteContents there;
+        try
+        {
+            var found = await other.Sites.ListAsync(context.Cancellation);
+            if (found.Name != site.Name || found.Lineage != (site.Lineage ?? found.Lineage))
+            {
+                return (
+                    [],
+                    new(
+                        ExitCodes.Rejected,
+                        "other-name",
+                        $"another cluster than {site.Name} responds at its address",
+                        "Specify --their-endpoints."
+                    )
+                );
+            }
+
+            there = await SiteContents.ReadAsync(site.Name, other, context.Cancellation);
+        }
+        catch (RaftClusterException failed)
+        {
+            return ([], SiteAddCommand.OfOtherSite(failed, site.Name, "of the link, or specify --their-endpoints"));
+        }
+
+        var (from, to) = target == self ? (there, here) : (here, there);
+        var ignored = context.Parsed.GetValue(_ignore) ?? [];
+        var open = new List<SiteGap>();
+        foreach (var found in new SiteGaps(from, to, terminal.Time.GetUtcNow(), context.Cancellation).Find())
+        {
+            if (!ignored.Any(name => $"{found.Name}/".StartsWith($"{name}/", StringComparison.Ordinal)))
+            {
+                var gap = mayCreate && context.Parsed.GetValue(_create) ? await CreateAsync(found) : found;
+                await PrintAsync(context, gap);
+                open.AddRange(gap.IsOpen ? [gap] : []);
+            }
+        }
+
+        return (open, null);
+    }
+
+    private async Task<int> RunAsync(CommandContext context, RaftClusterClient client, string name)
+    {
+        var sites = await client.Sites.ListAsync(context.Cancellation);
+        if (sites.Name is not { } self || sites.Items.FirstOrDefault(one => one.Name == name) is not { } site)
+        {
+            return FailAsUnknown(context, sites, name);
+        }
+
+        var (open, failure) = await CompareAsync(context, client, self, site, target: self, mayCreate: true);
+        if (failure is not null)
+        {
+            return failure.Report(terminal, context.Json);
+        }
+
+        if (open.Count > 0)
+        {
+            var hint = open.Exists(static gap => gap.Create is not null) ? "--create copies what it can. " : "";
+            return context.Fail(
+                ExitCodes.ReplicasDiffer,
+                "sites-differ",
+                $"{self} lacks {open.Count} of the objects of {name}",
+                $"{hint}--ignore NAME leaves out what belongs to one site."
+            );
+        }
+
+        if (site.Waits is { } why)
+        {
+            return context.Fail(ExitCodes.Unavailable, "link-waits", $"the link to {name} waits: {why}");
+        }
+
+        if (!context.Json)
+        {
+            await terminal.Out.WriteLineAsync($"{self} can take over from {name}; {FailoverPlan.LagOf(site)}");
+        }
+
+        return ExitCodes.Ok;
+    }
+
+    private static async Task<SiteGap> CreateAsync(SiteGap gap)
+    {
+        try
+        {
+            await (gap.Create?.Invoke() ?? Task.CompletedTask);
+            return gap.Create is null ? gap : gap with { State = SiteGap.Created };
+        }
+        catch (RaftClusterException failed)
+        {
+            return gap with { Detail = $"it can't be created: {failed.Message}", Create = null };
+        }
+    }
+
+    private Task PrintAsync(CommandContext context, SiteGap gap) =>
+        terminal.Out.WriteLineAsync(
+            context.Json
+                ? JsonSerializer.Serialize(gap, CliJson.Readable.SiteGap)
+                : RowText.Printable($"{gap.State, -7}  {gap.Name}{(gap.Detail is null ? "" : ": ")}{gap.Detail}")
+        );
+}

@@ -1,0 +1,88 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>A failover that has not ended, for listings.</summary>
+/// <param name="Waits">Why its phase does not advance now; null if nothing holds it.</param>
+internal sealed record FailoverStatus(SiteFailover Failover, string? Waits);
+
+/// <content>The leader takes the steps that <see cref="FailoverSteps"/> decides.</content>
+internal sealed partial class SiteService
+{
+    private HashSet<SiteFailover> _loggedFailovers = [];
+
+    /// <summary>Why clients should avoid this site; null if it is fit. Only the leader knows.</summary>
+    public string? WhyUnfit(IRowReader rows) => new SiteFitness(_local, LinkOf).WhyUnfit(rows);
+
+    public List<FailoverStatus> GetFailovers(IRowReader rows) =>
+        [
+            .. DecideSteps(rows, KnownFailovers.Read(rows))
+                .Select(static one => new FailoverStatus(one.Failover, one.Step.Waits)),
+        ];
+
+    private List<(SiteFailover Failover, string Self, FailoverStep Step)> DecideSteps(
+        IRowReader rows,
+        KnownFailovers known
+    ) =>
+        known.All.IsEmpty || OwnSite.Read(rows)?.Name is not { } self
+            ? []
+            :
+            [
+                .. known
+                    .All.Where(static one => one.Phase != FailoverPhase.Ended)
+                    .Select(one => (one, self, new FailoverSteps(_local, rows, one, self, LinkOf).Decide())),
+            ];
+
+    /// <summary>Takes one step, and has the next poll come at once if there was one.</summary>
+    private async Task AdvanceFailoversAsync(CancellationToken leadershipEnded)
+    {
+        KnownFailovers known;
+        List<(SiteFailover, string, FailoverStep)> steps;
+        using (var rows = _local.Store.Read())
+        {
+            known = KnownFailovers.Read(rows);
+            steps = DecideSteps(rows, known);
+        }
+
+        LogNewPhases(known);
+        try
+        {
+            foreach (var (failover, self, step) in steps)
+            {
+                var hasMoved = await _local.MoveHomesAsync(self, known, step.Moves, leadershipEnded);
+                if (step.Phase != failover.Phase)
+                {
+                    var advanced = _local.ReadFailovers().With(self, failover with { Phase = step.Phase });
+                    await _local.StoreAsync(advanced, leadershipEnded);
+                }
+
+                if (hasMoved || step.Phase != failover.Phase)
+                {
+                    Wake();
+                    return;
+                }
+            }
+        }
+        catch (LinkException changed) when (changed.Reason == LinkReason.Starting)
+        {
+            // A link or a client has changed what the step was decided by.
+            Wake();
+        }
+    }
+
+    private void LogNewPhases(KnownFailovers known)
+    {
+        foreach (var one in known.All.Except(_loggedFailovers))
+        {
+            if (one.Phase != FailoverPhase.Ended || _loggedFailovers.Any(logged => logged.Site == one.Site))
+            {
+                LogFailover(_log, one.Site, one.To, one.Phase);
+            }
+        }
+
+        _loggedFailovers = [.. known.All];
+    }
+
+    [LoggerMessage(2330, LogLevel.Information, "the failover of the site {Site} to {To} is in the phase {Phase}")]
+    private static partial void LogFailover(ILogger log, string site, string to, FailoverPhase phase);
+}
