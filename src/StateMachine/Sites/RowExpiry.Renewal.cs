@@ -15,6 +15,9 @@ namespace RaftCluster.StateMachine.Sites;
 // keep their effect.
 internal static partial class RowExpiry
 {
+    /// <summary>The page format of state version 8, from which a keep-alive no longer counts as an update.</summary>
+    private const int PagesWithPlainRenewals = 5;
+
     /// <summary>Extends the shared rows on a lease that a put has created to a full TTL from now.</summary>
     /// <returns>Whether there is such a lease.</returns>
     public static bool Renew(Overlay rows, SharedTables shared, long id)
@@ -104,6 +107,16 @@ internal static partial class RowExpiry
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var before = SharedRows.Of(key, rows.Find(SystemTables.Versions, recordKey)?.Value, value, table.BaseOrigin);
+
+        // A write would beat a concurrent delete. A branch needs none, because its later deadline revives it.
+        if (
+            before.Versions.Merged is { IsBranched: true }
+            && shared.PageFormat >= PagesWithPlainRenewals
+            && table.DoOthersAccept(rows, shared, PagesWithPlainRenewals)
+        )
+        {
+            return;
+        }
 
         // The new write is stamped later than every write that the row has seen, so that it replaces them.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(before.Versions.Seen) + 1);

@@ -20,7 +20,7 @@ public sealed class KeepAliveModelTests
 
     /// <summary>Each rule, with and without removals, for the formats of the first two sites and the third.</summary>
     public static MatrixTheoryData<string, bool, string> Cases { get; } =
-        new(["newest", "record", "merge"], [false, true], ["22", "33", "32"]);
+        new(["newest", "record", "merge"], [false, true], ["22", "33", "32", "55"]);
 
     [Theory, Long]
     [MemberData(nameof(Cases))]
@@ -38,11 +38,12 @@ public sealed class KeepAliveModelTests
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]
-    public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule)
+    [InlineData("merge", '5')]
+    public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule, char format = '3')
     {
-        using ModelSite one = Site(0, rule, '3'),
-            two = Site(1, rule, '3'),
-            three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule, format),
+            two = Site(1, rule, format),
+            three = Site(2, rule, format);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -62,11 +63,12 @@ public sealed class KeepAliveModelTests
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]
-    public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule)
+    [InlineData("merge", '5')]
+    public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule, char format = '3')
     {
-        using ModelSite one = Site(0, rule, '3'),
-            two = Site(1, rule, '3'),
-            three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule, format),
+            two = Site(1, rule, format),
+            three = Site(2, rule, format);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -85,6 +87,29 @@ public sealed class KeepAliveModelTests
         Meet(sites);
 
         Assert.All(sites, static site => Assert.Contains("\"b\":2", site.Leased("k")?.Value, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("newest", true)]
+    [InlineData("merge", true)]
+    [InlineData("merge", false)]
+    public void Keep_alive_undoes_an_expiry_but_no_delete(string rule, bool isDeleted)
+    {
+        using ModelSite one = Site(0, rule, '5'),
+            two = Site(1, rule, '5'),
+            three = Site(2, rule, '5');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        if (isDeleted)
+        {
+            two.Set("k", null);
+        }
+
+        KeepAliveOnlyAt(one, sites);
+        Meet(sites);
+
+        Assert.All(sites, site => Assert.Equal(isDeleted ? null : """{"a":1}""", site.Leased("k")?.Value));
     }
 
     /// <summary>Each rule, whether the cut-off site's patch is the later one, and whether it hears first.</summary>

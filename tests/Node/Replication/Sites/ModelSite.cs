@@ -45,9 +45,18 @@ internal sealed class ModelSite : IDisposable
         _store = RowStore.Open(Path.Combine(_folder.Path, $"{Id}"), _small);
         Do(Own.ToPut());
         // Merged rows get branches where the other sites are known to read them. The older model goes without.
-        foreach (var other in Enumerable.Range(0, 3).Where(other => other != number && format == PageFormats.Third))
+        foreach (
+            var other in Enumerable
+                .Range(0, 3)
+                .Where(other => other != number && format is PageFormats.Third or PageFormats.Fifth)
+        )
         {
-            Do(new SiteRow([], 0, [], Format: PageFormats.Second) { Name = $"s{other}" }.ToPut());
+            Do(
+                new SiteRow([], 0, [], Format: format == PageFormats.Fifth ? format : PageFormats.Second)
+                {
+                    Name = $"s{other}",
+                }.ToPut()
+            );
         }
 
         var sharing = $$"""{"edition":1,"since":0,"base":"{{Id + 0xb000:x16}}"}""";
