@@ -59,17 +59,10 @@ public interface IHasExitCode
 public static partial class FailStop
 {
     private static readonly Lock _ending = new();
-    private static IDisposable? _log;
 
     /// <summary>The index of the log entry that this thread is applying; 0 for none.</summary>
     [field: ThreadStatic]
     internal static long ApplyingEntry { get; set; }
-
-    /// <summary>
-    /// Registers the log to flush before the process ends, because its last lines explain the failure.
-    /// </summary>
-    /// <param name="log">Flushes its lines when it is disposed, in bounded time.</param>
-    internal static void FlushBeforeExit(IDisposable log) => Volatile.Write(ref _log, log);
 
     /// <summary>Writes one line to standard error and exits, without unwinding, finalisers or a stack trace.</summary>
     /// <param name="code">One of <see cref="ExitCode"/>.</param>
@@ -79,19 +72,18 @@ public static partial class FailStop
     {
         // The first failure determines the exit code. Later ones block here until the process ends.
         _ending.Enter();
-        Interlocked.Exchange(ref _log, null)?.Dispose();
-        Console.Error.WriteLine($"raftcluster-node: {message}");
+        var lines = $"raftcluster-node: {message}\n";
         if (code == ExitCode.Internal && ApplyingEntry is > 0 and var entry)
         {
             // A node never skips an entry by itself: the failure may be its own, and the replicas would then differ.
-            Console.Error.WriteLine(
+            lines +=
                 $"raftcluster-node: entry {entry}, the entry after {entry - 1}, can't be applied. If every node ends "
-                    + $"there, stop them all, and run 'raftctl recover --skip-entry {entry} --data FOLDERS': "
-                    + "see docs/operate/damage.md"
-            );
+                + $"there, stop them all, and run 'raftctl recover --skip-entry {entry} --data FOLDERS': "
+                + "see docs/operate/damage.md\n";
         }
 
-        Console.Error.Flush();
+        StandardError.Write(lines, isLast: true);
+        StandardError.Flush();
         SelfRestart.RunIfDue(code);
         if (!OperatingSystem.IsWindows())
         {

@@ -63,11 +63,17 @@ internal static partial class SelfRestart
         const string commandLine = "/proc/self/cmdline";
         if (File.Exists(commandLine) && Environment.ProcessPath is { } program)
         {
-            Console.Error.WriteLine("raftcluster-node: starts again, because of --restart-after-damage");
+            Say("starts again, because of --restart-after-damage");
             _ = SetVariable(CountVariable, count.ToString(CultureInfo.InvariantCulture), overwrites: 1);
             _ = Execute(program, [.. File.ReadAllText(commandLine).Split('\0')[..^1], null]);
-            Console.Error.WriteLine($"raftcluster-node: {program}: {Marshal.GetLastPInvokeErrorMessage()}");
+            Say($"{program}: {Marshal.GetLastPInvokeErrorMessage()}");
         }
+    }
+
+    private static void Say(string message)
+    {
+        StandardError.Write($"raftcluster-node: {message}\n", isLast: true);
+        StandardError.Flush();
     }
 
     [LibraryImport("libc", EntryPoint = "setenv", StringMarshalling = StringMarshalling.Utf8)]

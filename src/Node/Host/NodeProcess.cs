@@ -107,7 +107,7 @@ internal static partial class NodeProcess
         await loading;
         if (fault is not null)
         {
-            Console.Error.WriteLine($"raftcluster-node: {fault.Message}");
+            StandardError.Write($"raftcluster-node: {fault.Message}\n");
             return fault.Code;
         }
 

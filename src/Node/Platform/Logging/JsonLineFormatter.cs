@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Logging.Console;
 using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Platform.Logging;
@@ -12,16 +11,10 @@ namespace RaftCluster.Node.Platform.Logging;
 /// Formats each log message as one line of JSON, with the text, its named arguments, and the trace id if it belongs to
 /// a request.
 /// </summary>
-internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(FormatterName)
+internal static class JsonLineFormatter
 {
-    /// <summary>The name under which the formatter is selected.</summary>
-    public const string FormatterName = "json-line";
-
-    public override void Write<TState>(
-        in LogEntry<TState> logEntry,
-        IExternalScopeProvider? scopeProvider,
-        TextWriter textWriter
-    )
+    /// <summary>Formats a line, including its newline.</summary>
+    public static string Format<TState>(TimeProvider time, in LogEntry<TState> logEntry)
     {
         var line = new ArrayBufferWriter<byte>(256);
         using (var json = new Utf8JsonWriter(line))
@@ -51,8 +44,7 @@ internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(Fo
             json.WriteEndObject();
         }
 
-        textWriter.Write(Encoding.UTF8.GetString(line.WrittenSpan));
-        textWriter.Write('\n');
+        return Encoding.UTF8.GetString(line.WrittenSpan) + '\n';
     }
 
     private static void Write(Utf8JsonWriter json, IReadOnlyList<KeyValuePair<string, object?>> arguments)

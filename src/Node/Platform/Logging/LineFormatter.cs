@@ -1,7 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Logging.Console;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Platform.Faults;
 
@@ -11,26 +9,8 @@ namespace RaftCluster.Node.Platform.Logging;
 /// Formats each log message as one line of text: time, level, category, message, exception, and the trace id if it
 /// belongs to a request.
 /// </summary>
-internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(FormatterName)
+internal static class LineFormatter
 {
-    /// <summary>The name under which the formatter is selected.</summary>
-    public const string FormatterName = "line";
-
-    public override void Write<TState>(
-        in LogEntry<TState> logEntry,
-        IExternalScopeProvider? scopeProvider,
-        TextWriter textWriter
-    ) =>
-        textWriter.Write(
-            Format(
-                time,
-                logEntry.LogLevel,
-                logEntry.Category,
-                logEntry.Formatter(logEntry.State, logEntry.Exception),
-                logEntry.Exception
-            )
-        );
-
     /// <summary>Formats a line, including its newline.</summary>
     public static string Format(
         TimeProvider time,

@@ -1,6 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
-using Microsoft.Extensions.Logging.Console;
-using Microsoft.Extensions.Options;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Platform.Logging;
@@ -23,36 +21,56 @@ internal static class NodeLogging
         ILoggerProvider? additional = null
     )
     {
-        ConsoleFormatter formatter =
-            options.LogFormat == LogFormat.Json ? new JsonLineFormatter(time) : new LineFormatter(time);
-        var console = new ConsoleLoggerProvider(
-            new Unchanging<ConsoleLoggerOptions>(
-                new ConsoleLoggerOptions
-                {
-                    // Trace is the lowest level, so this sends all messages to standard error.
-                    LogToStandardErrorThreshold = LogLevel.Trace,
-                    FormatterName = formatter.Name,
-                }
-            ),
-            [formatter]
-        );
-        FailStop.FlushBeforeExit(console);
+        var output = new Output(options.LogFormat, time, "RaftCluster.Node");
+        StandardError.Start(output.DescribeGap);
         var factory = new LoggerFactory(additional is null ? [] : [additional], levels);
         // A provider that is added this way is disposed with the factory, which flushes the last lines. The additional
         // one belongs to the caller.
-        factory.AddProvider(console);
+        factory.AddProvider(output);
         return factory;
     }
 
-    /// <summary>Options that are read once.</summary>
-    private sealed class Unchanging<
-        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T
-    >(T value) : IOptionsMonitor<T>
+    private sealed class Output(LogFormat format, TimeProvider time, string category) : ILoggerProvider, ILogger
     {
-        public T CurrentValue => value;
+        public ILogger CreateLogger(string categoryName) => new Output(format, time, categoryName);
 
-        public T Get(string? name) => value;
+        public void Dispose() => StandardError.Flush();
 
-        public IDisposable? OnChange(Action<T, string?> listener) => null;
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel != LogLevel.None;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) =>
+            StandardError.Write(Format(new LogEntry<TState>(logLevel, category, eventId, state, exception, formatter)));
+
+        public string DescribeGap(long lines) =>
+            Format(
+                new LogEntry<long>(
+                    LogLevel.Warning,
+                    category,
+                    eventId: 0,
+                    lines,
+                    exception: null,
+                    static (count, _) => $"{count} lines are missing here, because standard error did not take them"
+                )
+            );
+
+        private string Format<TState>(in LogEntry<TState> entry) =>
+            format == LogFormat.Json
+                ? JsonLineFormatter.Format(time, entry)
+                : LineFormatter.Format(
+                    time,
+                    entry.LogLevel,
+                    category,
+                    entry.Formatter(entry.State, entry.Exception),
+                    entry.Exception
+                );
     }
 }
