@@ -77,6 +77,9 @@ public sealed record NodeReport
     /// <summary>How many tokens its <c>--admin-token-file</c> has; null without one, or from an older node.</summary>
     public int? AdminTokenCount { get; init; }
 
+    /// <summary><c>token</c> and <c>cert</c>, while that rotation has not ended; null from an older node.</summary>
+    public IReadOnlyList<string>? UnfinishedRotations { get; init; }
+
     /// <summary>The election timeout, in milliseconds.</summary>
     public double ElectionTimeoutMs { get; init; }
 
@@ -145,4 +148,7 @@ public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, 
 
     /// <summary>The DNS names and IP addresses that it is for; null from an older node.</summary>
     public IReadOnlyList<string>? Names { get; init; }
+
+    /// <summary>Why the node can't use the TLS files that are on its disk now; null if it can.</summary>
+    public string? FilesProblem { get; init; }
 }

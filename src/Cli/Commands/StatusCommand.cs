@@ -176,9 +176,14 @@ internal static class StatusCommand
         }
     }
 
-    /// <summary>Warns of failing backups, incomplete replicas, and nodes of different versions.</summary>
+    /// <summary>Warns of sick disks, failing backups, incomplete replicas, and nodes of different versions.</summary>
     private static async Task WarnAsync(CommandContext context, StatusReport report)
     {
+        foreach (var view in report.Views.Where(view => !context.Json && view.Status?.DiskProblem is not null))
+        {
+            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id}: {view.Status!.DiskProblem}");
+        }
+
         foreach (var (id, backup) in report.Views.Select(view => (view.Id, view.Status?.Backup)))
         {
             if (backup?.Error is { } error)
@@ -227,6 +232,16 @@ internal static class StatusCommand
                 "unreachable",
                 "no node could be reached",
                 "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS."
+            );
+        }
+
+        if (report.Views.Any(view => view.Id == report.Leader && view.DiskFailure is not null))
+        {
+            return context.Fail(
+                ExitCodes.Unavailable,
+                "no-leader",
+                $"{report.Leader} leads, but its disk is stalled, so nothing can be written",
+                "See docs/runbooks/RaftClusterDiskStalled.md."
             );
         }
 

@@ -6,6 +6,9 @@ namespace RaftCluster.Cli;
 /// <summary>One node's view of the cluster, or the reason why it is unavailable.</summary>
 internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, string? Failure)
 {
+    /// <summary>A node reports a probe of its disk as hung only after this time.</summary>
+    internal static readonly TimeSpan ProbeVerdictDelay = TimeSpan.FromSeconds(3);
+
     /// <summary>Whether the node responded but belongs to another cluster.</summary>
     internal bool IsForeign { get; private init; }
 
@@ -16,6 +19,55 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// Advice for a port that responds with the wrong protocol or certificate; null for any other failure.
     /// </summary>
     internal string? Mismatch { get; private init; }
+
+    /// <summary>Why its disk does not work, by its own judgement or by a probe; null if it works.</summary>
+    internal string? DiskFailure
+    {
+        get => Status?.DiskHealth == "stalled" ? Status.DiskProblem ?? "its disk is stalled" : field;
+        private init;
+    }
+
+    /// <summary>
+    /// Has the node write to its disk now. An idle node notices a hung disk only after seconds, and one of an earlier
+    /// release only this way.
+    /// </summary>
+    internal async Task<NodeView> ProbeDiskAsync(
+        RaftClusterClient client,
+        TimeSpan timeLimit,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        // A node waits about this long for its probe, and then responds with the result of the previous one.
+        var probeWait = TimeSpan.FromSeconds(1);
+        var startedAt = time.GetTimestamp();
+        var failure = DiskFailure ?? await AskAsync();
+        if (failure is null && time.GetElapsedTime(startedAt) >= 0.8 * probeWait)
+        {
+            await Task.Delay(ProbeVerdictDelay, time, cancellation);
+            failure = await AskAsync();
+        }
+
+        return this with
+        {
+            DiskFailure = failure,
+        };
+
+        async Task<string?> AskAsync()
+        {
+            const string failed = "[-]store: ";
+            try
+            {
+                var lines = (await client.GetHealthAsync(Url, timeLimit + probeWait, cancellation)).Report.Split('\n');
+                return Array.Find(lines, line => line.StartsWith(failed, StringComparison.Ordinal))?[failed.Length..];
+            }
+            catch (RaftClusterException)
+            {
+                // A proxy may pass only the API.
+                return null;
+            }
+        }
+    }
 
     /// <summary>
     /// Marks the nodes whose cluster id differs from the majority's. A node that lost its disk and knows no other node
@@ -190,7 +242,9 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                     view.Status?.StateVersion,
                     view.Status?.OwnStateVersion,
                     view.Status is { IncompleteCopies: > 0 and var incomplete } ? incomplete : null,
-                    view.Status?.Backup
+                    view.Status?.Backup,
+                    view.Status?.DiskHealth,
+                    view.Status?.DiskProblem
                 )),
             ]
         );

@@ -91,7 +91,9 @@ internal static class StatusTables
             view.Status switch
             {
                 null => view.Denied is not null ? "[red]refuses[/]" : "[red]unreachable[/]",
+                _ when view.DiskFailure is not null => "[red]stalled[/]",
                 var status when status.Node == report.Leader => "[green]leader[/]",
+                { Role: "leader" } => "[yellow]deposed[/]",
                 { Rebuilding: not null } => "[yellow]rebuilding[/]",
                 { IncompleteCopies: > 0 } => "[yellow]filling[/]",
                 { Drained: true } => "[yellow]drained[/]",

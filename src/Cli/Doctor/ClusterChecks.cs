@@ -9,6 +9,7 @@ internal static class ClusterChecks
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes) =>
         [
             .. NodesWithoutStatus(nodes),
+            .. ProgressChecks.Of(nodes),
             .. Quorum(nodes),
             .. Leader(nodes),
             .. TwoHistories(nodes) is { } two ? [two] : Replicas(nodes),
@@ -101,11 +102,11 @@ internal static class ClusterChecks
             yield break;
         }
 
-        // A voter with an empty log, while others have entries, has lost its disk. It gives no vote, and neither does
-        // one that is being rebuilt.
+        // A voter with an empty log, while others have entries, has lost its disk. It gives no vote.
         var anyHasEntries = nodes.Any(node => node.View.Status?.LastIndex > 0);
+        var leader = ExaminedNode.LeaderOf(nodes);
         bool CanVote(ExaminedNode node) =>
-            node.View.Status is { Rebuilding: null } status && (status.LastIndex > 0 || !anyHasEntries);
+            node.WhyNotWorking(leader) is null && (node.View.Status!.LastIndex > 0 || !anyHasEntries);
 
         var up = nodes.Where(CanVote).Select(node => node.Name).Intersect(voters).Count();
         var quorum = (voters.Count / 2) + 1;
@@ -136,7 +137,7 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 $"{message}: nothing can be written, and no fresh read served",
-                "Start the nodes that are away; none of the data is lost by waiting."
+                "Bring back the nodes that are away or stalled; none of the data is lost by waiting."
             ),
             (0, 1) => new Finding(
                 Severity.Note,
@@ -149,7 +150,7 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 $"{message}: one more failure stops all writes",
-                "Bring back the nodes that are away, or are being rebuilt, before any maintenance."
+                "Bring back the nodes that are away, stalled or being rebuilt, before any maintenance."
             ),
             _ => new Finding(
                 Severity.Good,
@@ -184,7 +185,11 @@ internal static class ClusterChecks
         }
 
         yield return new Finding(Severity.Good, check, Node: null, $"{leader.Node} leads in term {leader.Term}");
-        foreach (var other in nodes.Where(node => node.View.Status is { } status && status.Leader?.Id != leader.Node))
+        foreach (
+            var other in nodes.Where(node =>
+                node.View is { Status: { } status, DiskFailure: null } && status.Leader?.Id != leader.Node
+            )
+        )
         {
             yield return new Finding(
                 Severity.Warning,

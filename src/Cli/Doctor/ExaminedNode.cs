@@ -2,16 +2,50 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What the doctor collected from one node.</summary>
+/// <summary>The evidence on one node, for the doctor and for a rolling restart.</summary>
 /// <param name="View">Its view of the cluster.</param>
 /// <param name="Report">The node's report; null if it sent none, or its version has none.</param>
 /// <param name="ClockOffsetMs">By how many milliseconds its clock is ahead of this machine's.</param>
 /// <param name="UncertaintyMs">The uncertainty of the clock offset: half of the request's round trip.</param>
 internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double ClockOffsetMs, double UncertaintyMs)
 {
+    // A member is silent when the leader has had no contact with it for this many election timeouts.
+    private const int MaxSilentTimeouts = 5;
+
+    // The election timeout to assume for a node that sent no report.
+    private const int AssumedElectionTimeoutMs = 1000;
+
     internal string Name => View.Id ?? View.Url.Authority;
 
-    /// <summary>Fetches a node's report, and estimates its clock offset.</summary>
+    /// <summary>The node that leads the newest term; null for none.</summary>
+    internal static ExaminedNode? LeaderOf(IEnumerable<ExaminedNode> nodes) =>
+        nodes.Where(node => node.View.Status?.Role == "leader").MaxBy(node => node.View.Status!.Term);
+
+    /// <summary>Says for how long the leader has not heard from it; null unless that is too long.</summary>
+    internal string? SilenceTo(ExaminedNode? leader)
+    {
+        // A leader whose disk hangs may send nothing, which is not its followers' fault.
+        if (leader is not { View: { Status: { } status, DiskFailure: null } } || leader.Name == Name)
+        {
+            return null;
+        }
+
+        var silentMs = status.Members.FirstOrDefault(member => member.Id == Name)?.LastContactMs;
+        return silentMs > MaxSilentTimeouts * (leader.Report?.ElectionTimeoutMs ?? AssumedElectionTimeoutMs)
+            ? $"{leader.Name}, which leads, has had no contact with it for {ClusterChecks.Ms(silentMs.Value)}"
+            : null;
+    }
+
+    /// <summary>Why it does not help to commit writes; null if it does.</summary>
+    internal string? WhyNotWorking(ExaminedNode? leader) =>
+        View.Status switch
+        {
+            null => $"{Name} can't be reached",
+            { Rebuilding: { } lost } => $"{Name} is being rebuilt: {lost}",
+            _ => (View.DiskFailure ?? SilenceTo(leader)) is { } why ? $"{Name} does not work: {why}" : null,
+        };
+
+    /// <summary>Probes a node's disk, fetches its report, and estimates its clock offset.</summary>
     internal static async Task<ExaminedNode> QueryAsync(
         RaftClusterClient client,
         NodeView view,
@@ -26,6 +60,7 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
             return WithoutReport(view);
         }
 
+        view = await view.ProbeDiskAsync(client, timeLimit, time, cancellation);
         ExaminedNode? best = null;
         // The fastest of several responses gives the best clock estimate. The first may have had to connect.
         for (var tries = 0; tries < 3; tries++)

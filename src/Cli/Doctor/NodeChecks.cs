@@ -13,12 +13,6 @@ internal static class NodeChecks
     // The leader compacts only periodically, so history may exceed --keep-revisions by this many without a warning.
     private const long ToleratedExtraRevisions = 100_000;
 
-    // A follower is reported when the leader has had no contact with it for this many election timeouts.
-    private const int MaxSilentTimeouts = 5;
-
-    // The election timeout to assume for a node that sent no report.
-    private const int AssumedElectionTimeoutMs = 1000;
-
     private static readonly TimeSpan _expiresSoon = TimeSpan.FromDays(30);
 
     // The Linux clock sources from which reading the time is fast.
@@ -41,12 +35,12 @@ internal static class NodeChecks
             .. Damage(node),
             .. Sync(node),
             .. State(node, lag),
-            .. Elections(node),
             .. Rollback(node),
             .. InternalErrors(node),
             .. FailedIndexes(node),
             .. Retention(node),
             .. Certificate(node),
+            .. Rotations(node),
             .. BackupChecks.Of(node),
             .. Clock(node),
             .. Snapshot(node),
@@ -188,7 +182,7 @@ internal static class NodeChecks
 
     private static IEnumerable<Finding> Sync(ExaminedNode node)
     {
-        if (node.Report?.Sync is not { } sync)
+        if (node.Report?.Sync is not { } sync || node.View.DiskFailure is not null)
         {
             yield break;
         }
@@ -235,7 +229,7 @@ internal static class NodeChecks
             );
         }
 
-        if (status.LeaderUnreachable is { } why)
+        if (status.LeaderUnreachable is { } why && node.View.DiskFailure is null)
         {
             yield return new Finding(
                 Severity.Critical,
@@ -271,50 +265,6 @@ internal static class NodeChecks
                 node.Name,
                 string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind")
             );
-
-        // The leader's status says when it last had contact with each member.
-        foreach (var member in status.Role == "leader" ? status.Members : [])
-        {
-            var maxSilenceMs = MaxSilentTimeouts * (node.Report?.ElectionTimeoutMs ?? AssumedElectionTimeoutMs);
-            if (member.Id != status.Node && member.LastContactMs > maxSilenceMs)
-            {
-                yield return new Finding(
-                    Severity.Warning,
-                    "contact",
-                    member.Id,
-                    $"{status.Node}, which leads, has had no contact with it for {Ms(member.LastContactMs.Value)}",
-                    "See whether it runs, and reaches the leader at its peer address."
-                );
-            }
-        }
-    }
-
-    private static IEnumerable<Finding> Elections(ExaminedNode node)
-    {
-        foreach (var peer in node.Report?.Peers ?? [])
-        {
-            if (peer.RoundTrip is not { } trip)
-            {
-                continue;
-            }
-
-            var report = node.Report!;
-            var message =
-                $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
-                + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
-            // A round trip should take only a small part of the election timeout. Warn above a third, and advise a
-            // quarter, as the node's log does: a longer timeout delays each failover.
-            yield return trip.P99Ms > report.ElectionTimeoutMs / 3
-                ? new Finding(
-                    Severity.Warning,
-                    "elections",
-                    node.Name,
-                    message,
-                    $"Live leaders will be considered failed: "
-                        + $"make --election-timeout at least {Ms(4 * trip.P99Ms)}, or the network faster."
-                )
-                : new Finding(Severity.Good, "elections", node.Name, message);
-        }
     }
 
     // All nodes have the same indexes, so one report is enough.
@@ -426,6 +376,31 @@ internal static class NodeChecks
         else
         {
             yield return new Finding(Severity.Good, check, node.Name, message);
+        }
+    }
+
+    private static IEnumerable<Finding> Rotations(ExaminedNode node)
+    {
+        if (node.Report?.Certificate?.FilesProblem is { } problem)
+        {
+            yield return new Finding(
+                Severity.Warning,
+                "certificate",
+                node.Name,
+                $"it can't use its TLS files, and runs on those that it read before: {problem}",
+                "Mend the files before the node restarts. After 'raftctl cert rotate', repeat that command."
+            );
+        }
+
+        foreach (var kind in node.Report?.UnfinishedRotations ?? [])
+        {
+            yield return new Finding(
+                Severity.Warning,
+                "rotation",
+                node.Name,
+                $"'raftctl {kind} rotate' has not ended: it still accepts the old {(kind == "cert" ? "CA" : kind)}",
+                kind == "cert" ? "Repeat it with --finish, once all clients have the new ca.crt." : "Repeat it."
+            );
         }
     }
 

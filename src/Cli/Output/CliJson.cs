@@ -175,7 +175,9 @@ internal sealed record NodeLine(
     int? StateVersion = null,
     int? OwnStateVersion = null,
     int? IncompleteCopies = null,
-    BackupStatus? Backup = null
+    BackupStatus? Backup = null,
+    string? DiskHealth = null,
+    string? DiskProblem = null
 );
 
 /// <summary>An event of <c>raftctl up</c>.</summary>
@@ -241,6 +243,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(FailoverLine))]
 [JsonSerializable(typeof(TokenInfo))]
 [JsonSerializable(typeof(UsageLine))]
+[JsonSerializable(typeof(TopReport))]
 [JsonSerializable(typeof(StatusLine))]
 [JsonSerializable(typeof(UpgradeLine))]
 [JsonSerializable(typeof(UpLine))]

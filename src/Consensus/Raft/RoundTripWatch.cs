@@ -12,6 +12,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     private const int AdvisedRoundTrips = 4;
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _slowSpellEnds = TimeSpan.FromSeconds(20);
 
     // Reports a round trip to the metrics; null if there are none.
     private readonly Action<TimeSpan>? _reportToMetrics = options.Measures.RoundTripsOf?.Invoke(member);
@@ -22,6 +23,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     private TimeSpan _quickest;
     private long _slowEndedAt;
     private long? _warnedAt;
+    private long? _lastSlowSampleAt;
 
     /// <summary>The recent round trips.</summary>
     public LatencyWindow Recent { get; } = new();
@@ -48,6 +50,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
         var staysSlow = _slowInARow >= SlowInARow;
         if (isUsual || staysSlow)
         {
+            ForgetPastSlowSpell(took);
             Recent.Add(took);
             _reportToMetrics?.Invoke(took);
         }
@@ -58,6 +61,23 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
             var trip = (long)_quickest.TotalMilliseconds;
             var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
             Log.TooSlow(logger, member, trip, timeout, trip * AdvisedRoundTrips);
+        }
+    }
+
+    /// <summary>
+    /// The doctor advises a longer election timeout if round trips take a third of it. A restart or a pause that is
+    /// over must not cause that advice for another thousand heartbeats.
+    /// </summary>
+    private void ForgetPastSlowSpell(TimeSpan took)
+    {
+        if (took > options.ElectionTimeout / 3)
+        {
+            _lastSlowSampleAt = time.GetTimestamp();
+        }
+        else if (_lastSlowSampleAt is { } at && time.GetElapsedTime(at) >= _slowSpellEnds)
+        {
+            _lastSlowSampleAt = null;
+            Recent.Clear();
         }
     }
 

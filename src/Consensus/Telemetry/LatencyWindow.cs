@@ -8,13 +8,23 @@ public sealed class LatencyWindow
     private readonly Lock _gate = new();
     private readonly long[] _ticks = new long[Capacity];
     private long _count;
+    private long _countAtClear;
 
     /// <summary>Records one duration.</summary>
     public void Add(TimeSpan took)
     {
         lock (_gate)
         {
-            _ticks[_count++ % Capacity] = took.Ticks;
+            _ticks[(_count++ - _countAtClear) % Capacity] = took.Ticks;
+        }
+    }
+
+    /// <summary>Forgets the durations, and keeps their count.</summary>
+    public void Clear()
+    {
+        lock (_gate)
+        {
+            _countAtClear = _count;
         }
     }
 
@@ -26,10 +36,10 @@ public sealed class LatencyWindow
         lock (_gate)
         {
             count = _count;
-            sorted = _ticks[..(int)Math.Min(count, Capacity)];
+            sorted = _ticks[..(int)Math.Min(count - _countAtClear, Capacity)];
         }
 
-        if (count == 0)
+        if (sorted.Length == 0)
         {
             return null;
         }

@@ -36,6 +36,7 @@ public sealed class DoctorTests
             { "drained", "drained", "Note", "does not lead" },
             { "behind", "lag", "Warning", "20000 entries behind" },
             { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
+            { "silent", "quorum", "Warning", "2 of 3 voters work" },
             { "rolled back", "rollback", "Warning", "has seen revisions which the cluster has lost" },
             { "failed index", "indexes", "Warning", "the index t/i has failed" },
             { "bug", "errors", "Warning", "the background task 'index i of t' failed" },
@@ -75,6 +76,43 @@ public sealed class DoctorTests
         {
             Assert.False(string.IsNullOrWhiteSpace(finding.Do), $"{finding} does not say what to do");
         }
+    }
+
+    [Theory]
+    [InlineData("stalled", "silent", "disk Critical, quorum Warning")]
+    [InlineData("stalled", "far", "disk Critical, quorum Warning")]
+    [InlineData("slow", "far", "disk Warning")]
+    public void Sick_disk_is_named_and_the_network_is_not_blamed(string health, string symptom, string found)
+    {
+        var sick = Patient("n2", symptom);
+        var status = sick.View.Status! with { DiskHealth = health, DiskProblem = $"its disk is {health}" };
+
+        var findings = DoctorCommand
+            .Examine([
+                Patient("n1", symptom),
+                sick with
+                {
+                    View = sick.View with { Status = status },
+                },
+                Patient("n3", symptom),
+            ])
+            .Findings;
+
+        Assert.Equal(
+            found,
+            string.Join(
+                ", ",
+                findings.Where(each => each.Severity > Severity.Good).Select(each => $"{each.Check} {each.Severity}")
+            )
+        );
+    }
+
+    [Fact]
+    public void Round_trips_of_a_former_leader_are_not_judged()
+    {
+        var former = Patient("n3", "") with { Report = Patient("n1", "far").Report };
+
+        Assert.Equal(0, DoctorCommand.Examine([Patient("n1", ""), Patient("n2", ""), former]).ExitCode);
     }
 
     [Fact]

@@ -28,6 +28,14 @@ public sealed class RollingRestartTests : IAsyncLifetime
             _ = scripted.Node.Respond("GET", "/v1/members", _ => (200, Members(), []));
             _ = scripted.Node.Respond(
                 "GET",
+                "/readyz?verbose",
+                _ =>
+                    scripted.State == "hung while idle" || (scripted.State == "hangs later" && _nodes["n2"].Drained)
+                        ? (503, "[+]leader: ok\n[-]store: the disk has not responded for 3 s\n", [])
+                        : (200, "", [])
+            );
+            _ = scripted.Node.Respond(
+                "GET",
                 "/v1/cluster",
                 _ => scripted.IsUp ? (200, View(scripted), []) : (503, "", [])
             );
@@ -97,6 +105,9 @@ public sealed class RollingRestartTests : IAsyncLifetime
 
     [Theory]
     [InlineData("down", "n3 can't be reached")]
+    [InlineData("stalled", "n3 does not work: its disk is stalled")]
+    [InlineData("hung while idle", "n3 does not work: the disk has not responded")]
+    [InlineData("silent", "n3 does not work: n1, which leads, has had no contact with it for 12 s")]
     [InlineData("behind", "n3 is 5000 entries behind")]
     [InlineData("rebuilding", "n3 is being rebuilt: its log was damaged")]
     [InlineData("drained", "n3 is drained, and could not lead: 'raftctl node undrain n3'")]
@@ -195,6 +206,56 @@ public sealed class RollingRestartTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Disk_that_hangs_during_the_drain_stops_it_too()
+    {
+        _nodes["n3"].State = "hangs later";
+
+        Assert.Equal(ExitCodes.Rejected, await Prompt().RunAsync("rolling-restart", "--exec", Exec, "--yes"));
+
+        Assert.Equal(["n2 drained", "n2 undrained"], Happened());
+    }
+
+    [Fact]
+    public async Task Node_with_unusable_tls_files_is_not_stopped()
+    {
+        _ = _nodes["n2"].Node.On("GET", "/v1/node", 200, """{"node":"n2","certificate":{"filesProblem":"no key"}}""");
+
+        Assert.Equal(ExitCodes.Rejected, await Prompt().RunAsync("rolling-restart", "--exec", Exec, "--yes"));
+
+        Assert.Empty(Happened());
+    }
+
+    [Fact]
+    public async Task First_node_that_stays_away_is_not_said_to_be_untouched()
+    {
+        _nodes["n2"].ComesBack = false;
+        var prompt = Prompt();
+
+        _ = await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--within", "2s");
+
+        Assert.Contains("No other node was restarted.", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Rotation_names_the_member_that_is_down()
+    {
+        var file = Path.Combine(_folder.FullName, "token");
+        File.WriteAllText(file, "the-token-of-the-administrators");
+        _ = _nodes["n1"]
+            .Node.On("GET", "/v1/whoami", 200, """{"name":"admin-token-file","role":"admin"}""")
+            .On("GET", "/v1/node", 200, """{"node":"n1"}""")
+            .On("GET", "/v1/members", 200, Members())
+            .On("GET", "/v1/cluster", 200, View(_nodes["n1"]));
+        await _nodes["n2"].Node.DisposeAsync();
+        var prompt = new Prompt { Endpoints = _nodes["n1"].Node.Url, TokenFile = file };
+
+        Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("token", "rotate", "--exec", Exec));
+
+        Assert.StartsWith("raftctl: n2 can't be reached", prompt.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("raftctl up", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_rejected_drain_restarts_nothing()
     {
         foreach (var scripted in _nodes.Values)
@@ -261,7 +322,9 @@ public sealed class RollingRestartTests : IAsyncLifetime
                 node.Id == _leader ? "leader" : "follower"
             )}}","leader":{{Leader()}},"term":3,
             "version":"1.0.0","pid":7,"started":"{{started}}","drained":{{(drained ? "true" : "false")}},
-            {{(node.State == "rebuilding" ? "\"rebuilding\":\"its log was damaged\"," : "")}}"members":[]}
+            {{(node.State == "rebuilding" ? "\"rebuilding\":\"its log was damaged\"," : "")}}
+            "diskHealth":"{{(node.State == "stalled" ? "stalled" : "ok")}}",
+            "members":[{"id":"n3","lastContactMs":{{(_nodes["n3"].State == "silent" ? 12_000 : 1)}}}]}
             """;
     }
 

@@ -158,6 +158,21 @@ public sealed class StatusTests
         Assert.Contains("--endpoints begin with http://", prompt.Error, StringComparison.Ordinal);
     }
 
+    [Theory, InlineData("leader", ExitCodes.Unavailable), InlineData("follower", ExitCodes.Ok)]
+    public async Task Stalled_disk_is_named_and_fails_only_in_the_leader(string role, int code)
+    {
+        await using var one = await FakeNode.StartAsync();
+        await using var two = await FakeNode.StartAsync();
+        const string Stalled = """[],"diskHealth":"stalled","diskProblem":"its disk is stalled" """;
+        _ = one.On("GET", "/v1/cluster", 200, View("n1", role, 5, 5, "aa", Stalled));
+        _ = two.On("GET", "/v1/cluster", 200, View("n2", role == "leader" ? "follower" : "leader", 5, 5, "aa", "[]"));
+        var prompt = new Prompt { Endpoints = $"{one.Url},{two.Url}" };
+
+        Assert.Equal(code, await prompt.RunAsync("status"));
+        Assert.Contains("stalled", prompt.Out, StringComparison.Ordinal);
+        Assert.Contains("n1: its disk is stalled", prompt.Error, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Without_a_leader_it_is_4()
     {

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -97,7 +98,11 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         var newFingerprint = FingerprintOf(all[0]);
         var failure = await StepAsync(
             "trusts the new CA",
-            (_, files) => File.Copy(AuthorityFile, Path.Combine(files, "ca.crt")),
+            (_, files) =>
+                File.WriteAllText(
+                    Path.Combine(files, "ca.crt"),
+                    $"{RotationMark.OfAuthority}\n{TextFile.Read(AuthorityFile)}"
+                ),
             shown => shown.TrustedAuthorities!.Contains(newFingerprint)
         );
         if (failure is null && !finishes)
@@ -120,7 +125,8 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
             await StepAsync(
                 "has a certificate of the new CA",
                 (member, files) => Issue(member.Id, reports[member.Id].Certificate!.Names!, files),
-                shown => shown.Authority == newFingerprint
+                shown => shown.Authority == newFingerprint,
+                isPair: true
             )
             ?? await StepAsync(
                 "rejects the old CA",
@@ -140,11 +146,17 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         return failure;
 
         // Installs the files that "write" makes on each member, and waits until "holds" is true for its certificate.
-        Task<Failure?> StepAsync(string goal, Action<ListedMember, string> write, Func<CertificateInfo, bool> holds) =>
+        Task<Failure?> StepAsync(
+            string goal,
+            Action<ListedMember, string> write,
+            Func<CertificateInfo, bool> holds,
+            bool isPair = false
+        ) =>
             rotation.StepAsync(
                 goal,
                 write,
-                async member => (await rotation.ReportOfAsync(client, member)).Certificate is { } shown && holds(shown)
+                async member => (await rotation.ReportOfAsync(client, member)).Certificate is { } shown && holds(shown),
+                isPair
             );
     }
 

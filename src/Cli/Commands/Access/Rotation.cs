@@ -13,6 +13,8 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
 
+    private ListedMember? _lastAsked;
+
     internal CommandContext Context => context;
 
     /// <summary>The members that <see cref="ExamineAsync"/> has found.</summary>
@@ -57,14 +59,36 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
                     }
 
                     var options = globals.ClientOptions(parsed, terminal, nodes);
-                    var failure = await run(
-                        new Rotation(context, options, parsed.GetRequiredValue(exec), parsed.GetValue(within))
+                    var rotation = new Rotation(
+                        context,
+                        options,
+                        parsed.GetRequiredValue(exec),
+                        parsed.GetValue(within)
                     );
+                    var failure = await rotation.RunAsync(run);
                     return failure?.Report(terminal, context.Json) ?? ExitCodes.Ok;
                 }
             )
         );
         return command;
+    }
+
+    private async Task<Failure?> RunAsync(Func<Rotation, Task<Failure?>> run)
+    {
+        try
+        {
+            return await run(this);
+        }
+        catch (ClusterUnavailableException away) when (_lastAsked is { } member)
+        {
+            return Failure.Of(away)! with
+            {
+                Message = $"{member.Id} can't be reached at {member.Url}: {RootCause.Of(away)}",
+                Hint =
+                    Failure.OfMismatch(away)
+                    ?? $"Nothing was changed, because {member.Id} would be locked out. Start it, or remove it.",
+            };
+        }
     }
 
     /// <summary>Finds the members. One that is down would miss a step and be locked out, so all must respond.</summary>
@@ -82,48 +106,71 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         return reports;
     }
 
-    internal Task<NodeReport> ReportOfAsync(RaftClusterClient client, ListedMember member) =>
-        client.GetNodeReportAsync(member.Url!, context.Timeout, context.Cancellation);
+    internal Task<NodeReport> ReportOfAsync(RaftClusterClient client, ListedMember member)
+    {
+        _lastAsked = member;
+        return client.GetNodeReportAsync(member.Url!, context.Timeout, context.Cancellation);
+    }
 
     /// <summary>Runs one step.</summary>
     /// <param name="goal">What holds for a member afterwards, as in "accepts the new token".</param>
     /// <param name="write">Writes a member's files into a folder.</param>
     /// <param name="holds">Asks a member whether the goal holds.</param>
+    /// <param name="isPair">
+    /// Whether the files are a certificate and its key. A node can't start with only one of them, so each member must
+    /// use its pair before the next one gets any.
+    /// </param>
     /// <returns>Why it has stopped; null if it is done.</returns>
     internal async Task<Failure?> StepAsync(
         string goal,
         Action<ListedMember, string> write,
-        Func<ListedMember, Task<bool>> holds
+        Func<ListedMember, Task<bool>> holds,
+        bool isPair = false
     )
     {
-        foreach (var member in Members)
+        foreach (var group in Members.Chunk(isPair ? 1 : int.MaxValue))
         {
-            if (!await HoldsAsync(member) && await InstallAsync(member, write) is { } ending)
+            if (await InstallOnAsync(group) is { } stopped)
             {
-                return Stopped(ExitCodes.Local, $"the command for {member.Id} {ending}");
-            }
-        }
-
-        var startedAt = context.Terminal.Time.GetTimestamp();
-        foreach (var member in Members)
-        {
-            while (!await HoldsAsync(member))
-            {
-                if (context.Terminal.Time.GetElapsedTime(startedAt) > within)
-                {
-                    return Stopped(
-                        ExitCodes.Unavailable,
-                        $"{member.Id} does not show within {Durations.Short(within)} that it {goal}: "
-                            + "check that --exec replaces the files that it reads, and see its log"
-                    );
-                }
-
-                await Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
+                return stopped;
             }
         }
 
         await SayAsync("step", $"every node {goal}");
         return null;
+
+        async Task<Failure?> InstallOnAsync(ListedMember[] group)
+        {
+            foreach (var member in group)
+            {
+                if (!await HoldsAsync(member) && await InstallAsync(member, write) is { } ending)
+                {
+                    return Stopped(ExitCodes.Local, $"the command for {member.Id} {ending}", member, isPair);
+                }
+            }
+
+            var startedAt = context.Terminal.Time.GetTimestamp();
+            foreach (var member in group)
+            {
+                while (!await HoldsAsync(member))
+                {
+                    if (context.Terminal.Time.GetElapsedTime(startedAt) > within)
+                    {
+                        return Stopped(
+                            ExitCodes.Unavailable,
+                            $"{member.Id} does not show within {Durations.Short(within)} that it {goal}: "
+                                + "check that --exec replaces the files that it reads, and see its log",
+                            member,
+                            isPair
+                        );
+                    }
+
+                    await Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
+                }
+            }
+
+            return null;
+        }
 
         async Task<bool> HoldsAsync(ListedMember member)
         {
@@ -146,12 +193,15 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     /// <summary>The failure of a run that has changed nothing.</summary>
     internal static Failure Refusal(string message) => new(ExitCodes.Usage, "usage", message, Hint: null);
 
-    private static Failure Stopped(int exitCode, string message) =>
+    private static Failure Stopped(int exitCode, string message, ListedMember member, bool isPair) =>
         new(
             exitCode,
             "rotation-stopped",
             message,
-            "The cluster works as before. Repeat the command to go on.",
+            isPair
+                ? $"If {member.Id} has only one of node.crt and node.key, it can't start again: 'raftctl doctor' "
+                    + "shows that. Repeat the command before you restart it."
+                : "The cluster works as before. Repeat the command to go on.",
             Outcome.Unknown
         );
 

@@ -20,7 +20,7 @@ internal sealed class TokenRotation(Rotation rotation, string file)
     /// The comment on those lines of the file that the last step removes. It also identifies such lines from a run that
     /// was interrupted.
     /// </summary>
-    private const string Temporary = " # until 'raftctl token rotate' has ended";
+    private const string Temporary = " " + RotationMark.OfToken;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         Rotation.CreateCommand(

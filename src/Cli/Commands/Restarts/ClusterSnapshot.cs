@@ -5,22 +5,25 @@ namespace RaftCluster.Cli;
 
 /// <summary>A member as the leader sees it, and as it sees itself.</summary>
 /// <param name="Listed">The leader's view of the member.</param>
-/// <param name="Status">The member's own status; null if it is unreachable.</param>
-internal sealed record MemberSnapshot(ListedMember Listed, ClusterStatus? Status)
+/// <param name="Node">The member's own status and report.</param>
+/// <param name="Leader">The leader's; null if none responds.</param>
+internal sealed record MemberSnapshot(ListedMember Listed, ExaminedNode Node, ExaminedNode? Leader)
 {
     /// <summary>How many entries a node may lack and count as caught up.</summary>
     private const long MaxLag = 1000;
 
     internal string Id => Listed.Id;
 
+    /// <summary>Null if it is unreachable.</summary>
+    internal ClusterStatus? Status => Node.View.Status;
+
     internal bool IsVoter => Listed.Role == "voter";
 
     /// <summary>Why the member is unhealthy; null if it is healthy.</summary>
     internal string? Trouble =>
-        Status switch
+        Node.WhyNotWorking(Leader)
+        ?? Status switch
         {
-            null => $"{Id} can't be reached",
-            { Rebuilding: { } lost } => $"{Id} is being rebuilt: {lost}",
             { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
             { Leader: null } => $"{Id} knows no leader",
             { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
@@ -42,8 +45,12 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     internal static async Task<ClusterSnapshot> TakeAsync(CommandContext context, RaftClusterClient client)
     {
         var listed = (await client.Members.ListAsync(context.Cancellation)).Members;
-        var members = await Task.WhenAll(listed.Select(member => InspectAsync(context, client, member)));
-        return new ClusterSnapshot([.. members], StatusReport.LeaderOf(members.Select(member => member.Status))?.Node);
+        var nodes = await Task.WhenAll(listed.Select(member => InspectAsync(context, client, member)));
+        var leader = ExaminedNode.LeaderOf(nodes);
+        return new ClusterSnapshot(
+            [.. listed.Zip(nodes, (member, node) => new MemberSnapshot(member, node, leader))],
+            leader?.Name
+        );
     }
 
     internal MemberSnapshot? Find(string id) => Members.FirstOrDefault(member => member.Id == id);
@@ -70,18 +77,32 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
                 + $"'raftctl node undrain {drained.Id}' when its maintenance has ended";
         }
 
+        if (Find(id)?.Node.Report?.Certificate?.FilesProblem is { } problem)
+        {
+            return $"it would not come back with its TLS files: {problem}";
+        }
+
         return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
     }
 
-    private static async Task<MemberSnapshot> InspectAsync(
+    private static async Task<ExaminedNode> InspectAsync(
         CommandContext context,
         RaftClusterClient client,
         ListedMember member
-    ) =>
-        new(
-            member,
-            member.Url is { } url
-                ? (await NodeView.QueryAsync(client, url, context.QueryTimeout, context.Cancellation)).Status
-                : null
+    )
+    {
+        var view = member.Url is { } url
+            ? await NodeView.QueryAsync(client, url, context.QueryTimeout, context.Cancellation)
+            : new NodeView(member.Id, new Uri("about:blank"), Status: null, "it has no address");
+        return await ExaminedNode.QueryAsync(
+            client,
+            view with
+            {
+                Id = member.Id,
+            },
+            context.QueryTimeout,
+            context.Terminal.Time,
+            context.Cancellation
         );
+    }
 }

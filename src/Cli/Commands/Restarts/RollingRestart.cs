@@ -31,6 +31,9 @@ internal sealed class RollingRestart(
 
     private readonly List<string> _done = [.. skip];
 
+    // Whether a node may have been stopped, even if it is not done.
+    private bool _hasOrderedRestart;
+
     internal async Task<int> RunAsync(bool isConfirmed)
     {
         var snapshot = await ClusterSnapshot.TakeAsync(context, client);
@@ -87,16 +90,24 @@ internal sealed class RollingRestart(
 
     /// <summary>Tells the user how to continue after a stop.</summary>
     private string Resumption() =>
-        _done.Count == 0
-            ? "No node was restarted."
-            : $"The same command with --skip {string.Join(',', _done)} continues from here.";
+        _done.Count > 0 ? $"The same command with --skip {string.Join(',', _done)} continues from here."
+        : _hasOrderedRestart ? "No other node was restarted."
+        : "No node was restarted.";
 
     private async Task RestartAsync(string id)
     {
-        var before = await CheckAsync(id);
+        var before = await CheckAsync(id, snapshot => snapshot.WhyNotRestartable(id));
+        if (before.Members.Any(member => member.Status!.DiskHealth is null))
+        {
+            // A node of an earlier release does not watch its disk, and another caller's probe may just be hanging.
+            await Task.Delay(NodeView.ProbeVerdictDelay, context.Terminal.Time, context.Cancellation);
+        }
+
         await DrainAsync(id);
         try
         {
+            await RecheckAsync(id);
+            _hasOrderedRestart = true;
             await OrderRestartAsync(before.Find(id)!);
             await AwaitReturnAsync(id, before.Find(id)!.Status!.Started);
         }
@@ -112,13 +123,13 @@ internal sealed class RollingRestart(
     }
 
     /// <summary>Waits until the node may be stopped, and returns the cluster's state.</summary>
-    private async Task<ClusterSnapshot> CheckAsync(string id)
+    private async Task<ClusterSnapshot> CheckAsync(string id, Func<ClusterSnapshot, string?> whyNot)
     {
         var startedAt = context.Terminal.Time.GetTimestamp();
         while (true)
         {
             var snapshot = await ClusterSnapshot.TakeAsync(context, client);
-            if (snapshot.WhyNotRestartable(id) is not { } why)
+            if (whyNot(snapshot) is not { } why)
             {
                 return snapshot;
             }
@@ -129,6 +140,24 @@ internal sealed class RollingRestart(
             }
 
             await PauseAsync();
+        }
+    }
+
+    /// <summary>Checks the others again, because draining a leader takes time, and makes their disks write.</summary>
+    private async Task RecheckAsync(string id)
+    {
+        try
+        {
+            _ = await CheckAsync(
+                id,
+                snapshot =>
+                    snapshot.Members.FirstOrDefault(other => other.Id != id && other.Trouble is not null)?.Trouble
+            );
+        }
+        catch (Exception stopped) when (stopped is RestartStoppedException or RaftClusterException)
+        {
+            await UndrainAsync(id);
+            throw;
         }
     }
 
@@ -168,7 +197,7 @@ internal sealed class RollingRestart(
         {
             throw new RestartStoppedException(
                 ExitCodes.Rejected,
-                $"{id} is back, and can't be undrained: {rejected.Message}",
+                $"{id} runs, and can't be undrained: {rejected.Message}",
                 $"'raftctl node undrain {id}' tries it again. "
             );
         }
@@ -216,6 +245,7 @@ internal sealed class RollingRestart(
             }
 
             _ = await client.DrainAsync(node.Id, drained: false, context.Cancellation);
+            _hasOrderedRestart = false;
             return true;
         }
         catch (RaftClusterException)

@@ -8,13 +8,10 @@ import { quoted } from './shell.js';
 /** So many entries take about a second to catch up. */
 const BEHIND = 10_000;
 
-/** Three heartbeats a second are usual. */
-const SILENT_MS = 3000;
-
 /** How many voters there are, how many work, and how many are needed. */
 export function quorum(nodes) {
   const voters = nodes.filter(node => node.role === 'voter');
-  const up = voters.filter(node => node.view && !node.view.rebuilding).length;
+  const up = voters.filter(node => node.works).length;
   const needed = Math.floor(voters.length / 2) + 1;
   return { voters: voters.length, up, needed, spare: up - needed };
 }
@@ -35,7 +32,7 @@ export function findings(state) {
     histories(add, nodes, state.reports);
     nodes.forEach(node => (node.view ? working(add, node, leader) : away(add, node)));
   }
-  reportFindings(add, state.reports);
+  reportFindings(add, state.reports, state);
   if (state.sites) {
     siteFindings(add, state.sites);
   }
@@ -59,11 +56,11 @@ export function byCause(found, nodes) {
 function majority(add, nodes, leader, asked) {
   const { voters, up, needed, spare } = quorum(nodes);
   if (spare < 0) {
-    add('critical', 'quorum', `The quorum is lost: ${up} of ${voters} voters respond to ${asked}, ${needed} are needed. Nothing can be written, and no read is confirmed as fresh.`,
-      'Start the nodes that are away. Nothing is lost by waiting.', 'raftctl doctor');
+    add('critical', 'quorum', `The quorum is lost: ${up} of ${voters} voters work, as ${asked} sees it, and ${needed} are needed. Nothing can be written, and no read is confirmed as fresh.`,
+      'Bring back the nodes that are away or stalled. Nothing is lost by waiting.', 'raftctl doctor');
   } else if (spare === 0 && voters > 1) {
-    add('warning', 'quorum', `The quorum is at risk: ${up} of ${voters} voters respond, ${needed} are needed. One more failure stops all writes.`,
-      'Bring back the nodes that are away before any maintenance.', 'raftctl doctor');
+    add('warning', 'quorum', `The quorum is at risk: ${up} of ${voters} voters work, ${needed} are needed. One more failure stops all writes.`,
+      'Bring back the nodes that are away or stalled before any maintenance.', 'raftctl doctor');
   }
   if (!leader) {
     const manual = nodes.some(node => node.view?.failover === 'manual');
@@ -106,6 +103,15 @@ function away(add, node) {
 
 function working(add, node, leader) {
   const { id, view, link } = node;
+  if (view.diskHealth === 'stalled') {
+    add('critical', `stalled-${id}`, `${id} does not work: ${view.diskProblem}.`,
+      'Check its volume and the kernel’s log, and restart no other node meanwhile.', 'raftctl doctor');
+    return; // Its lag and its silence follow from that.
+  }
+  if (view.diskHealth === 'slow') {
+    add('warning', `slow-disk-${id}`, `${id} can’t keep up: ${view.diskProblem}.`,
+      'See what else uses its disk, and whether its volume is throttled.', 'raftctl doctor');
+  }
   if (view.rebuilding) {
     add('warning', `rebuilding-${id}`, `Damage: ${id} lost what it had on its disk and is being rebuilt from the others: ${view.rebuilding}`,
       'Wait until it is done; it gives no vote until then. Then look at the disk.', `raftctl log verify --data ${view.disk?.folder ? quoted(view.disk.folder) : 'FOLDER'}`);
@@ -127,7 +133,7 @@ function working(add, node, leader) {
     add('warning', `lag-${id}`, `${id} is behind: it lacks ${entries(link.lag)}.`,
       link.snapshot ? 'It is being sent a snapshot; wait.' : 'If it does not become less, its disk or the network is too slow for what is written.', 'raftctl status');
   }
-  if (link && !node.isLeader && link.lastContactMs > SILENT_MS) {
+  if (node.isSilent) {
     add('warning', `silent-${id}`, `${id} responds here, but has been silent to the leader, ${leader.id}.`,
       `See its peer address, ${link.peer}, and what is in between.`, 'raftctl doctor');
   }

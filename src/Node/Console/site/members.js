@@ -268,7 +268,8 @@ const toldOf = (node, member) => [
       ? `, promoted ${member.promote === 'never' ? 'never' : 'by hand'}`
       : ''),
   String(member?.priority ?? '–'),
-  `${node.state}${node.view?.drained ? ', drained' : ''}${node.view?.rebuilding ? ', being rebuilt' : ''}`,
+  `${node.state}${node.view?.drained ? ', drained' : ''}${node.view?.rebuilding ? ', being rebuilt' : ''}` +
+    (node.view?.diskProblem ? `, disk ${node.view.diskHealth}` : ''),
   node.isLeader ? 'it leads' : node.link && node.view ? entries(node.link.lag) : '–',
   node.isLeader
     ? '–'

@@ -176,6 +176,7 @@ function showRow(row, node) {
   const { view, link } = node;
   const told = [
     node.state +
+      (view?.diskProblem ? `, disk ${view.diskHealth}` : '') +
       (view?.drained ? ', drained' : '') +
       (view?.rebuilding ? ', being rebuilt' : '') +
       (view?.incompleteCopies > 0 ? ', being filled' : ''),

@@ -17,7 +17,7 @@ const SETTINGS = [
 ];
 
 /** @param nodes the members that gave a report, each with its `view` and `report` */
-export function reportFindings(add, nodes) {
+export function reportFindings(add, nodes, cluster) {
   clocks(add, nodes);
   const version = report => `${report.version}, protocol ${report.protocol}`;
   differing(add, nodes, 'Versions', version, 'That is right during an upgrade. Otherwise upgrade the older nodes.');
@@ -25,7 +25,7 @@ export function reportFindings(add, nodes) {
     differing(add, nodes, `Values of ${name}`, of, 'Start all nodes with the same value.');
   }
   for (const node of nodes) {
-    [speed, retention, certificate, replicas].forEach(check => check(add, node));
+    [syncs, roundTrips, retention, certificate, rotations, replicas].forEach(check => check(add, node, cluster));
   }
 }
 
@@ -73,7 +73,7 @@ function differing(add, nodes, what, of, todo) {
   }
 }
 
-function speed(add, { id, report }) {
+function syncs(add, { id, report }) {
   if (report.sync?.p99Ms >= SLOW_SYNC_MS) {
     add(
       report.sync.p99Ms >= VERY_SLOW_SYNC_MS ? 'critical' : 'warning',
@@ -83,12 +83,18 @@ function speed(add, { id, report }) {
       DOCTOR,
     );
   }
-  for (const peer of report.peers.filter(each => each.roundTrip?.p99Ms > report.electionTimeoutMs / 3)) {
+}
+
+/** A follower's round trips are old, and those of a sick node say nothing of the network. */
+function roundTrips(add, { id, report }, { nodes, leader }) {
+  const isSound = name => nodes.some(node => node.id === name && node.works && !node.view.diskProblem);
+  const peers = isSound(id) && (leader?.id ?? id) === id ? report.peers.filter(peer => isSound(peer.id)) : [];
+  for (const peer of peers.filter(each => each.roundTrip?.p99Ms > report.electionTimeoutMs / 3)) {
     add(
       'warning',
       `slow-peer-${id}-${peer.id}`,
       `${peer.id} takes up to ${duration(peer.roundTrip.p99Ms)} to respond to ${id}, so live leaders may be given up.`,
-      `Make --election-timeout at least ${duration(10 * peer.roundTrip.p99Ms)}, or the network faster.`,
+      `Make --election-timeout at least ${duration(4 * peer.roundTrip.p99Ms)}, or the network faster.`,
       DOCTOR,
     );
   }
@@ -130,6 +136,17 @@ function certificate(add, { id, report }) {
     add('critical', `certificate-${id}`, `The ${what} of ${id} is valid only ${span}.`, 'Replace it.', DOCTOR);
   } else if (left < CERTIFICATE_SOON_MS) {
     add('warning', `certificate-${id}`, `The ${what} of ${id} expires in ${age(left)}.`, 'Replace it.', DOCTOR);
+  }
+}
+
+function rotations(add, { id, report }) {
+  if (report.certificate?.filesProblem) {
+    const what = `${id} can’t use its TLS files: ${report.certificate.filesProblem}`;
+    add('warning', `tls-files-${id}`, what, 'Mend them before the node restarts.', DOCTOR);
+  }
+  for (const kind of report.unfinishedRotations ?? []) {
+    const what = `${id} still accepts the old ${kind === 'cert' ? 'CA' : kind}.`;
+    add('warning', `rotation-${kind}-${id}`, what, `Finish raftctl ${kind} rotate.`, DOCTOR);
   }
 }
 

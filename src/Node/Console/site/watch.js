@@ -90,16 +90,24 @@ async function detail(path) {
   }
 }
 
+/** A member is silent after five election timeouts, as in `raftctl doctor`. */
+const maxSilenceMs = () => 5 * (state.reports[0]?.report.electionTimeoutMs ?? 600);
+
+const isStalled = node => node.view?.diskHealth === 'stalled';
+
 /** What a survey says, put together. Of several that take themselves for the leader, the newest term's is right. */
 function facts(survey) {
   const leader = survey.nodes.filter(node => node.view?.role === 'leader')
     .reduce((best, node) => (best && best.view.term >= node.view.term ? best : node), null);
   const nodes = survey.nodes.map(node => {
     const link = leader?.view.members.find(member => member.id === node.id) ?? null;
+    const isSilent = node !== leader && link?.lastContactMs > maxSilenceMs() && !isStalled(leader);
     return {
       ...node,
       link,
       isLeader: node === leader,
+      isSilent,
+      works: Boolean(node.view) && !node.view.rebuilding && !isStalled(node) && !isSilent,
       isSelf: node.id === survey.node,
       state: !node.view ? 'unreachable' : node === leader ? 'leader' : node.view.role === 'leader' ? 'follower' : node.view.role,
     };

@@ -43,6 +43,7 @@ internal sealed record NodeBody(
     [property: JsonIgnore(Condition = Never)]
         CertificateBody? Certificate,
     [Described("How many different tokens its `--admin-token-file` has, if it has one.")] int? AdminTokenCount,
+    [Described("`token` and `cert`, while that `raftctl rotate` has not ended here.")] string[] UnfinishedRotations,
     decimal ElectionTimeoutMs,
     decimal HeartbeatIntervalMs,
     decimal MaxClockSkewMs,
@@ -115,7 +116,8 @@ internal sealed record CertificateBody(
     [Described("The subject of the certificate with that end.")] string FirstToExpire,
     [Described("The SHA-256 of the public key of its CA; absent when that is not in `--tls-ca`.")] string? Authority,
     [Described("The same for each CA in `--tls-ca`.")] string[] TrustedAuthorities,
-    [Described("The DNS names and IP addresses that it is for.")] string[] Names
+    [Described("The DNS names and IP addresses that it is for.")] string[] Names,
+    [Described("Why it can't use the TLS files that are on its disk now; absent when it can.")] string? FilesProblem
 );
 
 [Described("The latency of an operation over its last 1,024 runs, in milliseconds.", Name = "Latency")]

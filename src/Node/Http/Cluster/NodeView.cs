@@ -96,10 +96,16 @@ internal static class NodeView
                     chain.FirstToExpire,
                     chain.Authority,
                     chain.TrustedAuthorities,
-                    [.. Platform.Security.NodeCertificates.NamesOf(certificate)]
+                    [.. Platform.Security.NodeCertificates.NamesOf(certificate)],
+                    options.Security.Certificates.FilesProblem
                 )
                 : null,
             AdminTokenCount: options.Security.Admins?.Count,
+            UnfinishedRotations:
+            [
+                .. options.Security.Admins is { IsRotating: true } ? ["token"] : (string[])[],
+                .. options.Security.Certificates is { IsRotating: true } ? ["cert"] : (string[])[],
+            ],
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
             HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),
             MaxClockSkewMs: LatencyBody.Milliseconds(options.MaxClockSkew),

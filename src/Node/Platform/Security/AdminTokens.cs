@@ -53,6 +53,8 @@ internal sealed partial class AdminTokens
     /// <summary>The number of different tokens.</summary>
     public int Count => _files.Current.Hashes.Length;
 
+    public bool IsRotating => _files.Contains(RotationMark.OfToken);
+
     /// <summary>
     /// Whether a token is in the file. The comparison takes constant time, so it does not reveal how much of a token is
     /// right.

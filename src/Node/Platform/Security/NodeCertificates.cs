@@ -6,6 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Security;
 
@@ -81,6 +82,11 @@ internal sealed partial class NodeCertificates : IPeerProtection
 
     /// <summary>The chain of that certificate.</summary>
     public CertificateChain Chain => _files.Current.Chain;
+
+    /// <summary>Why the files on disk are not in use; null if they are.</summary>
+    public string? FilesProblem => _files.Problem;
+
+    public bool IsRotating => _files.Contains(RotationMark.OfAuthority);
 
     /// <summary>Whether plaintext connections are accepted too.</summary>
     public bool IsOptional => _plaintextCallers is not null;

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
 
@@ -94,6 +95,13 @@ internal sealed partial class WatchedFiles<T>
             return _current;
         }
     }
+
+    /// <summary>Why the last poll could not use the files; null if it could.</summary>
+    public string? Problem => Volatile.Read(ref _lastReason);
+
+    /// <summary>Whether a file that was loaded last has this text.</summary>
+    public bool Contains(string text) =>
+        Array.Exists(_contents, content => content.AsSpan().IndexOf(Encoding.UTF8.GetBytes(text)) >= 0);
 
     private void Poll()
     {
