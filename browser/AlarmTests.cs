@@ -50,6 +50,25 @@ public sealed class AlarmTests
     }
 
     [Fact]
+    public async Task Stalled_disk_is_named_and_its_voter_does_not_count()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var survey = JsonNode.Parse(await stage.ReadAsync("/v1/cluster/nodes?reports=true"))!;
+        var view = survey["nodes"]![0]!["view"]!;
+        view["diskHealth"] = "stalled";
+        view["diskProblem"] = "its disk is stalled";
+        await stage.Page.RouteAsync(
+            url => url.Contains("/v1/cluster/nodes", StringComparison.Ordinal),
+            route => route.FulfillAsync(new() { ContentType = "application/json", Body = survey.ToJsonString() })
+        );
+
+        await stage.ShowAsync(stage.Leader);
+
+        await Expect(stage.Alarms).ToContainTextAsync(["0 of 1 voters work", "its disk is stalled"]);
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Equal_warnings_of_several_nodes_fold_into_one_line()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

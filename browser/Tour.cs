@@ -30,6 +30,7 @@ internal static class Tour
         new("tokens", "tokens", "tbody td"),
         new("backups", "backups", "tbody td"),
         new("budgets", "budgets", "tbody td"),
+        new("top", "top", "#busiest :is(td, .empty)"),
         new("log", "log", ".log li"),
     ];
 

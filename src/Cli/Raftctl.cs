@@ -96,6 +96,7 @@ internal static class Raftctl
             LogCommand.Create(terminal, globals),
             CompactCommand.Create(terminal, globals),
             DoctorCommand.Create(terminal, globals),
+            TopCommand.Create(terminal, globals),
             BundleCommand.Create(terminal, globals),
             LeaderCommand.Create(terminal, globals),
             FailoverCommand.Create(terminal, globals),

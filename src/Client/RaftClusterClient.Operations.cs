@@ -100,6 +100,18 @@ public partial class RaftClusterClient
             ?? throw Requests.Malformed("a list of callers");
     }
 
+    /// <summary>Returns the slowest requests and the busiest keys of all nodes. Only administrators may ask.</summary>
+    /// <param name="minutes">How far back, from 1 to 5.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public async Task<TopReport> GetTopAsync(int minutes = 5, CancellationToken cancellation = default)
+    {
+        var target = string.Create(CultureInfo.InvariantCulture, $"/v1/cluster/top?minutes={minutes}");
+        var response = await _dispatcher.SendAsync(new Call(HttpMethod.Get, target), cancellation);
+        return response.Status is HttpStatusCode.OK
+            ? Requests.Body(response, ClientJson.Default.TopReport, expected: "lists of requests and keys")
+            : throw new RaftClusterException(response.Failure, endpoint: null);
+    }
+
     /// <summary>Returns one node's newest log lines, without retries.</summary>
     /// <param name="endpoint">The node.</param>
     /// <param name="lines">The maximum number of lines, up to 2,000.</param>

@@ -10,4 +10,7 @@ public interface IRowMeter
     /// <param name="read">The bytes that were read, whether or not a response shows them.</param>
     /// <param name="rewritten">The bytes that are stored again, although the request did not send them.</param>
     void ChargeRows(long read, long rewritten);
+
+    /// <summary>Counts rows that were read, for diagnosis only. Thread-safe.</summary>
+    void CountScanned(long rows);
 }

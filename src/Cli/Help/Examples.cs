@@ -230,6 +230,7 @@ internal static class Examples
         ["log verify"] = ["raftctl log verify --data ./data/n1"],
         ["compact"] = ["raftctl compact", "raftctl compact --keep 1000", "raftctl compact --older 1h"],
         ["doctor"] = ["raftctl doctor", "raftctl doctor --all", "raftctl doctor --json"],
+        ["top"] = ["raftctl top", "raftctl top --minutes 1 --json"],
         ["bundle"] = ["raftctl bundle", "raftctl bundle -o report.tar.gz --lines 500"],
         ["completion"] =
         [

@@ -70,6 +70,7 @@ internal static class Overview
                 ("rolling-restart", "Restart the nodes one after the other"),
                 ("upgrade", "Finish an upgrade"),
                 ("doctor", "Check every node, and say what to do"),
+                ("top", "Show the slowest requests and the busiest keys"),
                 ("bundle", "Collect what a bug report needs in one file"),
                 ("log", "Read a node's Raft log from its disk"),
                 ("recover", "Rebuild a cluster that has lost its majority for good"),

@@ -32,6 +32,7 @@ namespace RaftCluster.Client;
 [JsonSerializable(typeof(TokensBody))]
 [JsonSerializable(typeof(TokenChange))]
 [JsonSerializable(typeof(CallersBody))]
+[JsonSerializable(typeof(TopReport))]
 [JsonSerializable(typeof(IssuerDefinition))]
 [JsonSerializable(typeof(IssuersBody))]
 [JsonSerializable(typeof(CallerIdentity))]

@@ -198,6 +198,8 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public virtual void ChargeRows(long read, long rewritten) { }
 
+    public virtual void CountScanned(long rows) { }
+
     /// <summary>Records that a stream checks its token now. See <see cref="IsAccessCheckDue"/>.</summary>
     public void RecordAccessCheck() => _accessCheckedAt = Node.Time.GetTimestamp();
 

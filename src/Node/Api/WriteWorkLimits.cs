@@ -69,7 +69,7 @@ internal static class WriteWorkLimits
             return null;
         }
 
-        using var rows = ReadWithoutCharge(request.Node);
+        using var rows = ReadWithoutCharge(request);
         var work = new TransactionWork(rows);
         var pace = request.BeginRead(checksWrite: true);
         if (transactions.Any(TransactionWork.ScansRanges))
@@ -189,7 +189,7 @@ internal static class WriteWorkLimits
     /// <summary>Measures and charges a transaction for <see cref="ChargeAsync"/>, without a maximum.</summary>
     private static async ValueTask MeasureAsync(RequestContext request, Transaction transaction, Deadline deadline)
     {
-        using var rows = ReadWithoutCharge(request.Node);
+        using var rows = ReadWithoutCharge(request);
         var work = new TransactionWork(rows);
         var pace = request.BeginRead(checksWrite: true);
         foreach (var _ in work.Add(transaction).TakeWhile(_ => !deadline.IsExpired))
@@ -208,7 +208,12 @@ internal static class WriteWorkLimits
     /// Takes a view whose reads are not charged to the caller. <see cref="Record"/> charges for the same rows, and the
     /// caller must not pay twice.
     /// </summary>
-    private static IRowReader ReadWithoutCharge(NodeServices node) => node.Store.Read();
+    private static IRowReader ReadWithoutCharge(RequestContext request)
+    {
+        var rows = request.Node.Store.Read();
+        rows.ChargeTo(new ScanCounter(request));
+        return rows;
+    }
 
     /// <summary>Records a measurement for the write throttle, and charges it to the caller.</summary>
     private static void Record(RequestContext request, TransactionWork work, bool isRejected)
@@ -257,4 +262,11 @@ internal static class WriteWorkLimits
         input.If.IsEmpty
         && input.Else.IsEmpty
         && input.Then.All(static operation => operation.Parsed is Operation.Put or Operation.Delete or Operation.Get);
+
+    private sealed class ScanCounter(RequestContext request) : IRowMeter
+    {
+        public void ChargeRows(long read, long rewritten) { }
+
+        public void CountScanned(long rows) => request.CountScanned(rows);
+    }
 }

@@ -215,6 +215,7 @@ internal sealed partial class NodeHost
             new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
             new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
             new FailuresCollector(api.Failures),
+            new ClockCollector(api.Time),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups)
         );
         if (api.Space is { } space)

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 /// <remarks>
 /// This part describes the request. The part <c>Responses</c> writes responses, <c>Memory</c> reserves their memory,
-/// and <c>Limits</c> counts the request against its caller's limits.
+/// <c>Limits</c> counts the request against its caller's limits, and <c>Top</c> reports its keys and its duration.
 /// </remarks>
 internal sealed partial class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
 {
@@ -114,7 +114,10 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         if (Etcd is ({ AccessesRows: true } method, var code) && !Request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
             // gRPC responds with HTTP 200 even on a failure, so its own status tells whether the node failed.
-            var hasFailed = code is StatusCode.Unavailable or StatusCode.Unknown;
+            // A caller's own limit, which sets Retry-After, is no failure.
+            var hasFailed =
+                code is StatusCode.Unavailable or StatusCode.Unknown
+                || (code == StatusCode.ResourceExhausted && Response.Headers.RetryAfter.Count == 0);
             var status = hasFailed ? StatusCodes.Status503ServiceUnavailable : Response.StatusCode;
             api.Diagnosis.Load.Add(method.IsWrite, elapsed, status);
         }

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http;
@@ -148,6 +149,7 @@ internal sealed class Dispatcher(HttpServices api)
         RequestSpan.End(call, span);
         var elapsed = api.Time.GetElapsedTime(started);
         _meters.End(call, elapsed);
+        call.RecordInTop(started, elapsed);
         if (countsAsLoad)
         {
             call.RecordLoad(elapsed);
@@ -180,6 +182,7 @@ internal sealed class Dispatcher(HttpServices api)
                 return;
             default:
                 api.Failures.ReportRequest(call.Etcd?.Method.Name ?? $"{call.Method} {call.Route?.Path}", failure);
+                call.Etcd = call.Etcd is var (method, _) ? (method, StatusCode.Internal) : null;
                 await call.RejectAsync(
                     new Problem(ProblemCode.Internal, "the node failed; its log says more")
                     {

@@ -41,6 +41,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Whether it reads or writes rows. Such requests count in the node's load.</summary>
     public bool IsRowRequest { get; init; }
 
+    /// <summary>Its name in the list of slow requests; null if the HTTP method says enough.</summary>
+    public string? Operation { get; init; }
+
     /// <summary>The right that GET and HEAD need, if the node requires tokens.</summary>
     public Right RightToRead { get; init; } = Right.Admin;
 

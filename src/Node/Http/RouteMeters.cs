@@ -40,10 +40,11 @@ internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
         var row = route?.Number ?? routeCount;
         var column = verb < 0 ? Route.MaxVerbs : verb;
         var at = (row * (Route.MaxVerbs + 1)) + column;
-        var status =
-            !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
-        (Volatile.Read(ref _meters[at]) ?? CreateMeter(at, route, verb)).Add(status, elapsed, traceParent);
+        (Volatile.Read(ref _meters[at]) ?? CreateMeter(at, route, verb)).Add(StatusOf(call), elapsed, traceParent);
     }
+
+    public static int StatusOf(Call call) =>
+        !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
 
     private HttpMeters.Meter CreateMeter(int at, Route? route, int verb)
     {

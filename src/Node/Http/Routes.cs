@@ -291,12 +291,14 @@ internal static partial class Routes
         {
             ForSites = SiteAccess.OfTransactions,
             IsRowRequest = true,
+            Operation = "txn",
             // A transaction may only read. Its writes are checked once it is parsed.
             RightToWrite = Permissions.Read,
             CheckScope = EarlyRejection.NoCheck,
         },
         new("/v1/batch", Post(PostBatch.RespondAsync, BatchSpec.Post))
         {
+            Operation = "batch",
             ForSites = SiteAccess.OfTransactions,
             IsRowRequest = true,
             RightToWrite = Permissions.Write,
@@ -367,6 +369,7 @@ internal static partial class Routes
             RightToRead = Permissions.SeeCluster,
             Capability = Capability.Monitor,
         },
+        new("/v1/cluster/top", Get(ReadTop.RespondAsync, ReadTop.Describe)),
         new("/v1/node/callers", Get(ReadCallers.RespondAsync, LimitSpec.ListCallers)),
         new("/livez", Get(HealthPages.RespondWithLiveAsync, NodeSpec.GetLive)) { RightToRead = Permissions.Public },
         new("/readyz", Get(HealthPages.RespondWithReadyAsync, NodeSpec.GetReady)) { RightToRead = Permissions.Public },

@@ -12,6 +12,7 @@ internal sealed partial class RowReader
 
     private IRowMeter? _meter;
     private long _unchargedBytes;
+    private long _uncountedRows;
 
     /// <summary>Sets the meter. Without one, reads are free.</summary>
     public void ChargeTo(IRowMeter meter) => _meter = meter;
@@ -23,8 +24,9 @@ internal sealed partial class RowReader
         return row;
     }
 
-    private void AddBytesRead(long bytes)
+    private void AddBytesRead(long bytes, long rows = 1)
     {
+        _uncountedRows += rows;
         _unchargedBytes += bytes;
         if (_unchargedBytes >= MaxUnchargedBytes)
         {
@@ -37,7 +39,8 @@ internal sealed partial class RowReader
         if (_unchargedBytes > 0)
         {
             _meter?.ChargeRows(_unchargedBytes, rewritten: 0);
-            _unchargedBytes = 0;
+            _meter?.CountScanned(_uncountedRows);
+            (_unchargedBytes, _uncountedRows) = (0, 0);
         }
     }
 }

@@ -108,7 +108,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             count++;
         }
 
-        AddBytesRead(count * IRowMeter.BytesPerKey);
+        AddBytesRead(count * IRowMeter.BytesPerKey, count);
         return count;
     }
 
@@ -140,7 +140,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             };
         }
 
-        AddBytesRead(count * IRowMeter.BytesPerKey);
+        AddBytesRead(count * IRowMeter.BytesPerKey, count);
         return count;
     }
 

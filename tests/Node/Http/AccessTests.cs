@@ -123,6 +123,7 @@ public sealed partial class AccessTests : IDisposable
                 "PUT /v1/tokens/{name}",
                 "PATCH /v1/tokens/{name}",
                 "GET /v1/node/callers",
+                "GET /v1/cluster/top",
                 "DELETE /v1/tokens/{name}",
                 "PUT /v1/tables/{table}/indexes/{index}",
                 "DELETE /v1/tables/{table}/indexes/{index}",

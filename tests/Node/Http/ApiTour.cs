@@ -187,6 +187,7 @@ internal static class ApiTour
         200 GET /v1/node
         200 GET /v1/node/log
         200 GET /v1/node/callers
+        200 GET /v1/cluster/top?minutes=2&local=true
         200 GET /livez
         200 GET /readyz
         200 GET /metrics

@@ -176,6 +176,7 @@ public sealed class DescribedAnswerTests
         node.Consensus.Lead();
         await CheckAsync(node, new("507", "PUT", "/v1/kv/a", "1"));
         await CheckAsync(node, new("200", "GET", "/v1/cluster/nodes"));
+        await CheckAsync(node, new("200", "GET", "/v1/cluster/top"));
     }
 
     /// <summary>

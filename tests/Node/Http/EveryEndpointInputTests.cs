@@ -71,6 +71,8 @@ public sealed partial class EveryEndpointInputTests
         ["query sites"] = ["maybe"],
         ["query verbose"] = ["maybe"],
         ["query reports"] = ["maybe"],
+        ["query local"] = ["maybe"],
+        ["query minutes"] = ["0", "6", "soon"],
         ["query n"] = ["0", "x"],
         ["query conflicts"] = ["maybe"],
         ["query accept-loss"] = ["maybe"],

@@ -77,6 +77,7 @@ internal sealed class ReplicaScan(
             deadline
         );
         request.ChargeRows(rejection is null ? BytesOf(_page!) : 0, rewritten: 0);
+        request.CountScanned(rejection is null ? _page!.Rows.Count + _page.Skipped : 0);
         return rejection is null ? null : ReplicaRejections.Of(rejection);
     }
 

@@ -20,6 +20,7 @@ import * as subscriptions from './subscriptions.js';
 import * as table from './table.js';
 import * as tables from './tables.js';
 import * as tokens from './tokens.js';
+import * as top from './top.js';
 
 /**
  * By the first part of the address. A page of the menu has a `group` and an `icon`; any other one stands `under` such a
@@ -47,6 +48,7 @@ export const views = {
   issuers: { page: issuers, group: 'Cluster', icon: 'M12 4a4 4 0 1 0 .01 0M4 21a8 6 0 0 1 16 0' },
   tokens: { page: tokens, group: 'Cluster', icon: 'M8 12a4 4 0 1 0 .01 0M11 13l9-9M16 8l3 3' },
   backups: { page: backups, group: 'Cluster', icon: 'M12 4v11M7 10l5 5 5-5M4 17v3h16v-3' },
+  top: { page: top, group: 'Cluster', icon: 'M4 18a9 9 0 1 1 16 0M12 14l4-5' },
   budgets: { page: budgets, group: 'Cluster', icon: 'M5 20v-7M12 20V4M19 20V9' },
   log: { page: log, group: 'Cluster', icon: 'M4 6h16M4 12h11M4 18h14' },
 };

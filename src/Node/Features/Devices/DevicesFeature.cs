@@ -12,6 +12,7 @@ internal sealed class DevicesFeature : IFeature
     private static readonly Route _uploads = new("/v1/uploads", Post(PostUpload.RespondAsync, UploadSpec.Post))
     {
         IsRowRequest = true,
+        Operation = "upload",
         StaysAtSite = true,
         RightToWrite = Permissions.Write,
         // An upload names its rows in the body, so a token's scopes are checked later, for each row.

@@ -48,6 +48,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
 
     public override void ChargeRows(long read, long rewritten) => http.ChargeRows(read, rewritten);
 
+    public override void CountScanned(long rows) => http.CountScanned(rows);
+
     /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>
     protected override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
 
@@ -177,16 +179,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
 
     /// <summary>Turns the rejection by a limit into its status, and tells the client when to retry.</summary>
     /// <returns>Null if there is no rejection.</returns>
-    public EtcdStatus? StatusOfLimit(Problem? rejection)
-    {
-        if (rejection is not { } limited)
-        {
-            return null;
-        }
-
-        http.SetRetryAfter(limited);
-        return EtcdRejections.Of(limited);
-    }
+    public EtcdStatus? StatusOfLimit(Problem? rejection) =>
+        rejection is null ? null : EtcdRejections.OfLimit(http, rejection);
 
     /// <summary>Why the caller may not read these keys; null when it may.</summary>
     public EtcdStatus? CheckRead(KeyRange keys) =>

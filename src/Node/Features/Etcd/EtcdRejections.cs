@@ -55,6 +55,17 @@ internal static class EtcdRejections
             _ => new EtcdStatus(StatusCode.FailedPrecondition, $"raftcluster: {problem.Detail}"),
         };
 
+    /// <summary>
+    /// The status for a caller that has reached its limit. A full or overloaded node has the same code, so this counts
+    /// the call, and alerts subtract it.
+    /// </summary>
+    public static EtcdStatus OfLimit(Http.Call call, Problem limited)
+    {
+        call.SetRetryAfter(limited);
+        call.Api.Get<EtcdMeters>().RecordLimited();
+        return Of(limited);
+    }
+
     private static EtcdStatus TooLarge(string detail) =>
         new(StatusCode.ResourceExhausted, $"raftcluster: {detail}") { ExceedsEntryLimit = true };
 }

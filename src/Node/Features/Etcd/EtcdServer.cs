@@ -3,6 +3,7 @@ using Google.Protobuf;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Features.Etcd.Access;
+using RaftCluster.Node.Features.Etcd.Rows;
 using RaftCluster.Node.Features.Etcd.Upkeep;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Http;
@@ -240,8 +241,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             // EnterAccount admits the call under the caller's rate limits, and returns the error if one is exceeded.
             if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
             {
-                http.SetRetryAfter(limited);
-                return EtcdRejections.Of(limited);
+                return EtcdRejections.OfLimit(http, limited);
             }
 
             rejection ??= CheckRights(http.Caller, method);
@@ -273,6 +273,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return fault;
         }
 
+        KeyAccess.Touch(http, request);
         var withdrawn = method.IsAboutThisNode(request) ? CancellationToken.None : api.Consensus.Withdrawn;
         if (withdrawn.IsCancellationRequested)
         {

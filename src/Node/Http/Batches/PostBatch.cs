@@ -29,6 +29,11 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            foreach (var item in problem is null ? items : [])
+            {
+                call.Touch(item.Input);
+            }
+
             // The client's session has used other sites (clusters that share tables). Wait until the writes that it saw
             // there have been replicated here.
             if (problem is null && call.Options.OtherSites is not null)

@@ -27,6 +27,9 @@ internal sealed partial class Forwarder : IDisposable
     /// </summary>
     private const int MaxBufferedBytes = 64 << 10;
 
+    /// <summary>Enough for the lists of slow requests and busy keys, with every character escaped.</summary>
+    private const int MaxReportBytes = 512 << 10;
+
     /// <summary>Leaves the path as the client sent it, because it may contain a key with dots or escapes.</summary>
     private static readonly UriCreationOptions _verbatim = new()
     {
@@ -78,7 +81,7 @@ internal sealed partial class Forwarder : IDisposable
             response.EnsureSuccessStatusCode();
         }
 
-        await response.Content.LoadIntoBufferAsync(MaxBufferedBytes, limit);
+        await response.Content.LoadIntoBufferAsync(MaxReportBytes, limit);
         return await response.Content.ReadAsByteArrayAsync(limit);
     }
 

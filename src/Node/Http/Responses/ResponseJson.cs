@@ -43,5 +43,6 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(LockStateBody))]
 [JsonSerializable(typeof(LockListBody))]
 [JsonSerializable(typeof(CallerListBody))]
+[JsonSerializable(typeof(TopBody))]
 [JsonSerializable(typeof(IdentityBody))]
 internal sealed partial class ResponseJson : JsonSerializerContext;

@@ -35,6 +35,11 @@ internal static class Transact
                 problem = Rejections.OfInput(fault);
             }
 
+            if (problem is null)
+            {
+                call.Touch(input!);
+            }
+
             // Check the caller's rate limits.
             problem ??= call.AdmitTransaction(input!, request!.Body.Length);
             if (problem is null && (call.Options.OtherSites is not null || Coverage.AsksForAllWrites(call)))

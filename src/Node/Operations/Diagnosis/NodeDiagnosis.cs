@@ -21,6 +21,9 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     /// <summary>The number and latency of clients' requests.</summary>
     public RequestLoad Load { get; } = new();
 
+    /// <summary>The slowest requests and the busiest keys.</summary>
+    public RequestTop Top { get; } = new();
+
     /// <summary>Its newest log lines.</summary>
     public LogRing Log { get; } = new(time);
 

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Http;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Devices;
 
@@ -31,6 +32,11 @@ internal static class PostUpload
             {
                 // Each row counts as one request toward the caller's rate limit, if it has one.
                 call.Account?.ChargeOperations(input.Writes.Sum(static write => write.Rows.Length));
+                foreach (var row in input.Writes.SelectMany(static write => write.Rows))
+                {
+                    call.Touch(row, static each => TouchedKeys.Row(each.Table, each.Key, writes: true));
+                }
+
                 await WritePath.RunAsync(call, new UploadWrite(input), request.Body);
             }
         }

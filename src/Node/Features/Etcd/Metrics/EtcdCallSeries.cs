@@ -19,6 +19,11 @@ internal static class EtcdCallSeries
         "code"
     );
 
+    public static readonly SeriesDefinition Limited = _all.Counter(
+        "raftcluster_etcd_limited_requests_total",
+        "The etcd calls that got ResourceExhausted because their caller had reached its own limit."
+    );
+
     public static readonly SeriesDefinition Duration = _all.Histogram(
         "raftcluster_etcd_request_duration_seconds",
         "Duration of etcd calls, excluding streams.",

@@ -13,6 +13,7 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
 {
     private readonly Meter?[] _meters = new Meter?[EtcdCallSeries.Methods];
     private int _watches;
+    private long _limited;
 
     /// <summary>Records the same measurements under etcd's metric names; null without <c>--etcd-metrics</c>.</summary>
     public EtcdSeriesMeters? EtcdNamed { get; set; }
@@ -56,9 +57,12 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
     /// <summary>Adds to the number of watches; a negative count removes some.</summary>
     public void AddWatches(int count) => Interlocked.Add(ref _watches, count);
 
+    public void RecordLimited() => Interlocked.Increment(ref _limited);
+
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(EtcdCallSeries.Watches, Watches);
+        writer.Count(EtcdCallSeries.Limited, Interlocked.Read(ref _limited));
         // Report the open streams of each streaming method, which are the meters without a duration. Index 0 is the
         // placeholder for unknown methods.
         foreach (var meter in _meters.Skip(1))

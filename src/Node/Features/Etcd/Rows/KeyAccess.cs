@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 
 /// <summary>
 /// Checks access for etcd's writes and transactions, by passing the keys and leases that they touch to
-/// <see cref="RequestAccess"/>.
+/// <see cref="RequestAccess"/>. It names the same keys for the lists of slow requests and busy keys.
 /// </summary>
 internal static class KeyAccess
 {
@@ -23,6 +23,38 @@ internal static class KeyAccess
     /// <summary>Why the caller may not do some part of a transaction, in any branch; null when it may.</summary>
     public static EtcdStatus? Check(EtcdCall call, TxnRequest request) =>
         call.Caller is null or { Right: Right.Admin } ? null : EtcdRejections.OfAny(FindProblem(call, request));
+
+    /// <summary>Names a request's keys. A transaction has those of its compares and its branch for success.</summary>
+    public static void Touch(Http.Call call, IMessage? request)
+    {
+        switch (request)
+        {
+            case RangeRequest range:
+                call.Touch(range, static each => Keys(each.Key, each.RangeEnd, writes: false));
+                break;
+            case PutRequest put:
+                call.Touch(put, static each => Keys(each.Key, ByteString.Empty, writes: true));
+                break;
+            case DeleteRangeRequest delete:
+                call.Touch(delete, static each => Keys(each.Key, each.RangeEnd, writes: true));
+                break;
+            case TxnRequest transaction:
+                foreach (var part in transaction.Success)
+                {
+                    Touch(
+                        call,
+                        part.RequestRange ?? part.RequestPut ?? part.RequestDeleteRange ?? (IMessage)part.RequestTxn
+                    );
+                }
+
+                foreach (var compare in transaction.Compare)
+                {
+                    call.Touch(compare, static each => Keys(each.Key, each.RangeEnd, writes: false));
+                }
+
+                break;
+        }
+    }
 
     private static Problem? FindProblem(EtcdCall call, TxnRequest request)
     {

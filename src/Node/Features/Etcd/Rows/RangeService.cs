@@ -65,6 +65,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return error ?? EtcdStatus.NoMessage;
         }
 
+        KeyAccess.Touch(call.Http, request);
+
         // The client may have delayed its message, so Readmit checks that its token is still valid.
         var invalid = call.Readmit() ?? Check(call, request);
         if ((invalid ?? await reads.PrepareAsync(call, request.Serializable)) is { } rejection)
