@@ -58,6 +58,30 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} needs more than 100 ms to get its log to the disk, one time in a hundred'
           runbook: docs/runbooks/RaftClusterSlowLogSync.md
+      - alert: RaftClusterDiskStalled
+        expr: 'raftcluster_disk_stalled == 1 or min without (check) (raftcluster_health_check{check="store"}) == 0'
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} hangs, or takes no writes'
+          runbook: docs/runbooks/RaftClusterDiskStalled.md
+      - alert: RaftClusterDiskSlow
+        expr: 'raftcluster_disk_slow == 1'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} is much slower than those of the other voters'
+          runbook: docs/runbooks/RaftClusterDiskSlow.md
+      - alert: RaftClusterClockWrong
+        expr: 'abs(raftcluster_clock_timestamp_seconds - timestamp(raftcluster_clock_timestamp_seconds)) > 15'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the clock of {{ $labels.instance }} is more than 15 s from that of Prometheus'
+          runbook: docs/runbooks/RaftClusterClockWrong.md
       - alert: RaftClusterSlowCommits
         expr: 'raftcluster:commit_seconds:p99_5m > 0.5'
         for: 5m
@@ -187,7 +211,7 @@ groups:
           summary: 'the certificate of {{ $labels.instance }} holds for less than two weeks'
           runbook: docs/runbooks/RaftClusterCertificateExpires.md
       - alert: RaftClusterHighErrorRate
-        expr: 'raftcluster:http_errors:ratio_5m > 0.05'
+        expr: 'raftcluster:http_errors:ratio_5m > 0.05 or raftcluster:etcd_errors:ratio_5m > 0.05'
         for: 5m
         labels:
           severity: warning

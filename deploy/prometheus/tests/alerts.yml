@@ -726,6 +726,139 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterHighErrorRate
         exp_alerts: []
+  - name: RaftClusterHighErrorRate fires for etcd's calls
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_etcd_requests_total{job="raftcluster",instance="n1:8001",method="KV/Range",code="OK"}'
+        values: '0+90x60'
+      - series: 'raftcluster_etcd_requests_total{job="raftcluster",instance="n1:8001",method="KV/Put",code="ResourceExhausted"}'
+        values: '0+10x60'
+      - series: 'raftcluster_http_requests_total{job="raftcluster",instance="n1:8001",route="/v1/kv/{key}",method="PUT",code="200"}'
+        values: '0+9000x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterHighErrorRate
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'more than one in twenty requests to raftcluster fails'
+              runbook: docs/runbooks/RaftClusterHighErrorRate.md
+  - name: RaftClusterHighErrorRate stays quiet for the limits and waits of etcd's clients
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_etcd_requests_total{job="raftcluster",instance="n1:8001",method="KV/Range",code="OutOfRange"}'
+        values: '0+50x60'
+      - series: 'raftcluster_etcd_requests_total{job="raftcluster",instance="n1:8001",method="KV/Put",code="ResourceExhausted"}'
+        values: '0+50x60'
+      - series: 'raftcluster_etcd_limited_requests_total{job="raftcluster",instance="n1:8001"}'
+        values: '0+50x60'
+      - series: 'raftcluster_etcd_requests_total{job="raftcluster",instance="n1:8001",method="Lock/Lock",code="Unavailable"}'
+        values: '0+50x60'
+      - series: 'raftcluster_etcd_requests_total{job="raftcluster",instance="n1:8001",method="Watch/Watch",code="DeadlineExceeded"}'
+        values: '0+50x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterHighErrorRate
+        exp_alerts: []
+  - name: RaftClusterDiskStalled fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_disk_stalled{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+      - series: 'raftcluster_health_check{job="raftcluster",instance="n1:8001",check="store"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterDiskStalled
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'the disk of n1:8001 hangs, or takes no writes'
+              runbook: docs/runbooks/RaftClusterDiskStalled.md
+  - name: RaftClusterDiskStalled fires by the probe alone
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_health_check{job="raftcluster",instance="n1:8001",check="store"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterDiskStalled
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'the disk of n1:8001 hangs, or takes no writes'
+              runbook: docs/runbooks/RaftClusterDiskStalled.md
+  - name: RaftClusterDiskStalled stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_disk_stalled{job="raftcluster",instance="n1:8001"}'
+        values: '0x60'
+      - series: 'raftcluster_health_check{job="raftcluster",instance="n1:8001",check="store"}'
+        values: '1x60'
+      - series: 'raftcluster_health_check{job="raftcluster",instance="n1:8001",check="leader"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterDiskStalled
+        exp_alerts: []
+  - name: RaftClusterDiskSlow fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_disk_slow{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterDiskSlow
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'the disk of n1:8001 is much slower than those of the other voters'
+              runbook: docs/runbooks/RaftClusterDiskSlow.md
+  - name: RaftClusterDiskSlow stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_disk_slow{job="raftcluster",instance="n1:8001"}'
+        values: '1x10 0x50'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterDiskSlow
+        exp_alerts: []
+  - name: RaftClusterClockWrong fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_clock_timestamp_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '172800+60x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterClockWrong
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'the clock of n1:8001 is more than 15 s from that of Prometheus'
+              runbook: docs/runbooks/RaftClusterClockWrong.md
+  - name: RaftClusterClockWrong stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_clock_timestamp_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '2+60x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterClockWrong
+        exp_alerts: []
   - name: RaftClusterCopyIncomplete fires
     interval: 1m
     input_series:
