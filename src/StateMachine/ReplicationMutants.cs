@@ -41,6 +41,9 @@ public static class ReplicationMutants
     /// <summary>A node withdraws although the others' disks are stalled too.</summary>
     public const string StallUncompared = "stall-uncompared";
 
+    /// <summary>A leader steps down when all disks hang.</summary>
+    public const string ResignWithAllHung = "resign-with-all-hung";
+
     /// <summary>A leader whose disk is slow keeps the lead.</summary>
     public const string LeadWithSlowDisk = "lead-with-slow-disk";
 
@@ -55,6 +58,7 @@ public static class ReplicationMutants
     [
         ServeWhileStalled,
         StallUncompared,
+        ResignWithAllHung,
         LeadWithSlowDisk,
         SlowUncompared,
         SkipProbation,

@@ -50,6 +50,18 @@ internal sealed partial class DiskWatch(
     /// <inheritdoc cref="DiskRules.IsBetter"/>
     public bool IsBetter(string voter) => Locked(rules => rules.IsBetter(voter));
 
+    /// <summary>
+    /// Whether this leader counts a voter as present, although appends to it time out. When all disks are slow, an
+    /// election would only add syncs. This commits nothing, and confirms no read.
+    /// </summary>
+    public bool Excuses(PeerMember voter) =>
+#if CHAOS
+        !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.ResignWithAllHung)
+        &&
+#endif
+        raft.IsLeading
+        && Locked(rules => rules.IsHeldByDisk(voter.Member.Id, raft.Term));
+
     /// <inheritdoc cref="IPeerHandler.CompareDiskAsync"/>
     public async ValueTask<DiskReply> RespondAsync(string member, DiskQuery query, CancellationToken token)
     {
@@ -62,8 +74,8 @@ internal sealed partial class DiskWatch(
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        var syncTime = Locked(static rules => rules.SyncTime);
-        return new DiskReply(raft.Term, progress.Applied.Reached, syncTime, probe?.IsCompleted == true, IsOnProbation);
+        var (syncTime, wasSlow) = Locked(static rules => (rules.SyncTime, rules.WasSlow));
+        return new DiskReply(raft.Term, progress.Applied.Reached, syncTime, probe?.IsCompleted == true, wasSlow);
     }
 
     protected override async Task RunAsync(CancellationToken token)

@@ -242,7 +242,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             var link = member.Id == self ? null : linkTo(member);
             return new PeerMember(member, link, time)
             {
-                OnRound = replicator.OnRound,
+                OnRound = voter => replicator.OnRound(voter) || DiskWatch.Excuses(voter),
                 OnVoteGranted = quorum.RecordVote,
                 Candidate = Elector,
                 RoundTrips = link is null ? null : new RoundTripWatch(member.Id, options, time, logger),

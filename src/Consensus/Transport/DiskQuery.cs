@@ -23,24 +23,11 @@ internal readonly record struct DiskQuery(DiskHealth Health, TimeSpan Waited)
 /// <param name="Applied">The last index that it has applied.</param>
 /// <param name="SyncTime">How long its syncs take.</param>
 /// <param name="HasSynced">Whether it has written and synced since the query arrived.</param>
-/// <param name="IsOnProbation">Whether its own disk was slow or stalled lately.</param>
-internal readonly record struct DiskReply(
-    long Term,
-    long Applied,
-    TimeSpan SyncTime,
-    bool HasSynced,
-    bool IsOnProbation
-)
+/// <param name="WasSlow">Whether its own disk was lately slower than the others'.</param>
+internal readonly record struct DiskReply(long Term, long Applied, TimeSpan SyncTime, bool HasSynced, bool WasSlow)
 {
     public byte[] ToFrame() =>
-        Frame.Numbers(
-            FrameKind.CompareDiskReply,
-            Term,
-            Applied,
-            SyncTime.Ticks,
-            HasSynced ? 1 : 0,
-            IsOnProbation ? 1 : 0
-        );
+        Frame.Numbers(FrameKind.CompareDiskReply, Term, Applied, SyncTime.Ticks, HasSynced ? 1 : 0, WasSlow ? 1 : 0);
 
     public static DiskReply Read(ReadOnlyMemory<byte> body)
     {
@@ -50,7 +37,7 @@ internal readonly record struct DiskReply(
             Applied: reader.I64(),
             SyncTime: TimeSpan.FromTicks(Math.Clamp(reader.I64(), 0, TimeSpan.TicksPerDay)),
             HasSynced: reader.I64() != 0,
-            IsOnProbation: reader.I64() != 0
+            WasSlow: reader.I64() != 0
         );
     }
 }

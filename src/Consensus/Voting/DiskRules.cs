@@ -64,8 +64,8 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     private Wait? _entry;
     private TimeSpan? _slowSince;
 
-    // When the disk was last unhealthy, and how often it has become so again after a probation.
-    private (TimeSpan At, int Relapses)? _trouble;
+    // When the disk was last worse than the others, and how often it has become so again after a probation.
+    private (TimeSpan At, int Relapses, DiskHealth Health)? _trouble;
 
     /// <summary>The time between two calls of <see cref="Tick"/>.</summary>
     public TimeSpan Period { get; } = Min(SharedTimer.Period, limit / 5);
@@ -78,7 +78,10 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     public bool IsWaiting => Waited > TimeSpan.Zero;
 
     /// <summary>Whether the disk was unhealthy too recently for this node to seek the leadership.</summary>
-    public bool IsOnProbation => _trouble is var (at, relapses) && Now - at < firstProbation * (1 << relapses);
+    public bool IsOnProbation => _trouble is var (at, relapses, _) && Now - at < firstProbation * (1 << relapses);
+
+    /// <summary>Such a node succeeds no slow leader: if leading is what slows a disk, the role would circle.</summary>
+    public bool WasSlow => IsOnProbation && _trouble?.Health == DiskHealth.Slow;
 
     /// <summary>How long a sync takes, including one that has not ended.</summary>
     public TimeSpan SyncTime => Max(_view.SyncTime, AgeOf(_sync));
@@ -96,11 +99,11 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         _entry = view.Applying > 0 ? Continue(_entry, view.Applying) : null;
         _slowSince = IsMajority(IsQuicker) ? _slowSince ?? Now : null;
         Verdict = Judge();
-        if (Verdict.Health != DiskHealth.Ok)
+        if (Verdict is { Health: DiskHealth.Slow } or { IsOvertaken: true })
         {
             var relapses =
-                _trouble is var (at, count) && Now - at < _forgottenAfter ? count + (IsOnProbation ? 0 : 1) : 0;
-            _trouble = (Now, Math.Min(relapses, MaxDoublings));
+                _trouble is var (at, count, _) && Now - at < _forgottenAfter ? count + (IsOnProbation ? 0 : 1) : 0;
+            _trouble = (Now, Math.Min(relapses, MaxDoublings), Verdict.Health);
         }
     }
 
@@ -139,7 +142,14 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     }
 
     /// <summary>Whether a voter would do better as the leader than this node with its slow disk.</summary>
-    public bool IsBetter(string voter) => IsQuicker(voter) && !_replies[voter].Reply.IsOnProbation;
+    public bool IsBetter(string voter) => IsQuicker(voter) && !_replies[voter].Reply.WasSlow;
+
+    /// <summary>Whether a voter is in this term, and is late with its acknowledgements because of its disk.</summary>
+    public bool IsHeldByDisk(string voter, long term) =>
+        _replies.TryGetValue(voter, out var known)
+        && Now - known.At <= limit * 2
+        && known.Reply.Term == term
+        && known.Reply.SyncTime > limit / Factor;
 
     /// <summary>Whether a voter has reported a term after this one.</summary>
     public bool KnowsTermAfter(long term) => _replies.Values.Any(known => known.Reply.Term > term);

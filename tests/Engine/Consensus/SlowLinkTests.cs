@@ -18,6 +18,24 @@ public sealed class SlowLinkTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact, Long]
+    public async Task Connections_that_take_several_timeouts_to_open_elect_a_leader()
+    {
+        await using var cluster = TestCluster.Make(2);
+        await using var relay = new Relay(cluster.Members[1], (_, _, _) => Task.CompletedTask)
+        {
+            OpensAfter = TimeSpan.FromSeconds(3),
+        };
+
+        var leader = await StartAsync(
+            cluster,
+            relay,
+            one => one with { ElectionTimeout = TimeSpan.FromMilliseconds(500) }
+        );
+
+        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(RandomPut(0, 1), Durability.Quorum, Cancellation));
+    }
+
+    [Fact, Long]
     public async Task Entry_that_takes_several_timeouts_to_arrive_is_committed()
     {
         await using var cluster = TestCluster.Make(2);
@@ -291,6 +309,9 @@ public sealed class SlowLinkTests
             _accepting = AcceptAsync();
         }
 
+        /// <summary>How long a new connection carries nothing.</summary>
+        public TimeSpan OpensAfter { get; init; }
+
         public PeerAddress Route(Member member) =>
             member.Id == _to.Id ? (IPEndPoint)_listener.LocalEndpoint : member.Peer;
 
@@ -323,6 +344,7 @@ public sealed class SlowLinkTests
             using var near = caller;
             using var far = new TcpClient { NoDelay = true };
             near.NoDelay = true;
+            await Task.Delay(OpensAfter, TestClock.Current, _end.Token);
             await far.Client.ConnectAsync(_to.Peer.ToEndPoint(), _end.Token);
             var hello = new byte[ChannelAt + 1];
             await near.GetStream().ReadExactlyAsync(hello, _end.Token);

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Consensus.Log.Simulation;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
@@ -35,6 +36,8 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         _folders = [.. _members.Select(_ => (new SimulatedDisk(), true, (string?)null, first))];
     }
 
+    public TimeSpan ElectionTimeout { get; private init; } = Timeout;
+
     public Network Network { get; }
 
     public History History { get; }
@@ -67,12 +70,36 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         return cluster.History;
     }
 
+    /// <summary>Runs a seed of <see cref="DiskSchedule"/>, with timeouts that a slow sync fits into.</summary>
+    public static async Task<History> RunDiskFaultsAsync(int seed)
+    {
+        var random = new Random(seed);
+        var voters = random.Next(3) == 0 ? 5 : 3;
+        await using var cluster = new CoreCluster(voters, voters, FailoverMode.Automatic, random)
+        {
+            ElectionTimeout = Timeout * 5,
+        };
+        // These links reorder a stream, and a voter that keeps rejecting appends is never fit to take over.
+        (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
+        var members = cluster._folders[0].Members;
+        var preferred = members.Configuration.Members[0] with { AssignedPriority = 200 };
+        var configuration = members.Configuration.WithStateVersion(EntryFormats.OfPriorities).With(preferred);
+        for (var node = 0; node < voters; node++)
+        {
+            cluster._folders[node].Members = members with { Configuration = configuration };
+            await cluster.StartAsync(node, Loss.Nothing);
+        }
+
+        await new DiskSchedule(cluster, new Schedule(cluster, voters, random, Bound), random).RunAsync(kind: seed);
+        return cluster.History;
+    }
+
     /// <summary>The process that a node has now; null when it never had one.</summary>
     public CoreNode? Find(int node) => _nodes[node];
 
     public async Task PassAsync(double timeouts)
     {
-        await Task.Delay(Timeout * timeouts);
+        await Task.Delay(ElectionTimeout * timeouts);
         History.HasLostQuorum |=
             _nodes.All(node => node is not { Leads: true })
             && _nodes.Any(node =>
@@ -124,8 +151,10 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
             Members = [.. _members],
             ClusterId = 1,
             Failover = _mode,
-            ElectionTimeout = Timeout,
-            HeartbeatInterval = Timeout / 6,
+            ElectionTimeout = ElectionTimeout,
+            HeartbeatInterval = ElectionTimeout / 6,
+            StallAfter = ElectionTimeout,
+            HandOverAfter = ElectionTimeout,
             PromotionAfter = TimeSpan.Zero,
         };
         var started = new CoreNode(this, node, options, storage, _random.Next());

@@ -66,7 +66,10 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
         AskAsync(other => other.Core.ReadIndexAsync(other.Ended), token);
 
     public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
-        AskAsync(other => other.Core.Elector.TakeOverAsync(term, other.Ended), token);
+        AskAsync(other => other.TakeOverAsync(term), token);
+
+    public ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
+        AskAsync(other => other.Core.DiskWatch.RespondAsync(from.Name, query, other.Ended), token);
 
     public ValueTask PrepareAsync(CancellationToken token) => ValueTask.CompletedTask;
 
@@ -88,7 +91,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
             await from.Awake.WaitAsync(token);
             var exchange = ExchangeAsync(handle);
             await ((Task)exchange)
-                .WaitAsync(CoreCluster.Timeout * 2, token)
+                .WaitAsync(cluster.ElectionTimeout * 2, token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             token.ThrowIfCancellationRequested();
 

@@ -40,7 +40,7 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
                 _history.Elected(number, Core.Persistent.LeaderTerm);
             }
         };
-        storage.Disk.BeforeSync = _ => _syncs.Passed.Wait();
+        storage.Disk.BeforeSync = _ => Task.WaitAll(_syncs.Passed, Task.Delay(SyncTime));
     }
 
     public int Number { get; }
@@ -78,6 +78,12 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
         set => _syncs.IsShut = value;
     }
 
+    /// <summary>How long each sync of its disk takes.</summary>
+    public TimeSpan SyncTime { get; set; }
+
+    /// <summary>How often a leader has told it to take over.</summary>
+    public int Orders { get; private set; }
+
     /// <summary>Whether its rows are too slow to apply anything.</summary>
     public bool IsApplyHeld
     {
@@ -97,12 +103,21 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
     public async Task StartAsync()
     {
         await Core.StartAsync(() => IsUp = true, CancellationToken.None);
+        Core.DiskWatch.Start();
         _client = Task.WhenAll(
             RepeatAsync(WriteAsync),
             RepeatAsync(WriteAsync),
             RepeatAsync(ReadAsync),
             RepeatAsync(ReadAsync)
         );
+    }
+
+    public async ValueTask<string?> TakeOverAsync(long term)
+    {
+        Orders++;
+        var rejection = await Core.Elector.TakeOverAsync(term, Ended);
+        _history.Note($"{Name} is told to take over, and {rejection ?? "campaigns"}");
+        return rejection;
     }
 
     /// <summary>From now on nothing of it reaches the others or the history.</summary>

@@ -32,7 +32,7 @@ internal sealed class Network
     public bool IsRough { get; set; }
 
     /// <summary>Whether the nodes speak a protocol with streaming.</summary>
-    public bool Streams { get; }
+    public bool Streams { get; set; }
 
     private IEnumerable<(int From, int To)> Ways =>
         from one in Enumerable.Range(0, Nodes)

@@ -12,6 +12,13 @@ public sealed class ReplicationMutantTests
 
     public static TheoryData<string> PriorityMutants => [.. ReplicationMutants.OfPriorities];
 
+    public static TheoryData<string> DiskMutants => [.. ReplicationMutants.OfDisks];
+
+    [Theory]
+    [MemberData(nameof(DiskMutants))]
+    public Task Real_cores_misjudge_a_disk_with_the_mutant(string mutant) =>
+        CatchAsync(mutant, CoreCluster.RunDiskFaultsAsync);
+
     [Theory]
     [MemberData(nameof(PriorityMutants))]
     public Task Model_has_the_wrong_leader_with_the_mutant(string mutant) =>

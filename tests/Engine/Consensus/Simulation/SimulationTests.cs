@@ -37,15 +37,20 @@ public sealed class SimulationTests
     }
 
     [Fact, Essential]
-    public Task Real_cores_keep_one_history_and_make_progress() =>
+    public Task Real_cores_keep_one_history_and_make_progress() => RunCoresAsync(Seeds(48), CoreCluster.RunAsync);
+
+    [Fact, Long]
+    public Task Real_cores_give_way_only_to_better_disks() => RunCoresAsync(Seeds(4), CoreCluster.RunDiskFaultsAsync);
+
+    private static Task RunCoresAsync(IEnumerable<int> seeds, Func<int, Task<History>> run) =>
         Parallel.ForEachAsync(
-            Seeds(48),
+            seeds,
             new ParallelOptions
             {
                 MaxDegreeOfParallelism = RunsAtOnce,
                 CancellationToken = TestContext.Current.CancellationToken,
             },
-            async (seed, _) => AssertKept(await CoreCluster.RunAsync(seed), seed)
+            async (seed, _) => AssertKept(await run(seed), seed)
         );
 
     private static void AssertKept(History history, int seed) =>
