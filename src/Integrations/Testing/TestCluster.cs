@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Security.Cryptography;
 using RaftCluster.Client;
 
 namespace RaftCluster.Testing;
@@ -28,22 +29,46 @@ public sealed class TestCluster : IAsyncDisposable
         var ports = options.FirstPort is { } first
             ? [.. Enumerable.Range(first, 2 * nodes)]
             : FreePorts.Find(2 * nodes);
+        var peerHost = options.NetworkFaults ? PeerProxy.Host : "127.0.0.1";
         var addresses = Enumerable
             .Range(0, nodes)
-            .Select(i => (Id: $"n{i + 1}", Http: $"http://127.0.0.1:{ports[i]}", Peer: $"127.0.0.1:{ports[nodes + i]}"))
+            .Select(i => (Id: $"n{i + 1}", Http: $"http://127.0.0.1:{ports[i]}", Peer: ports[nodes + i]))
             .ToList();
-        var members = string.Join(',', addresses.Select(address => $"{address.Id}={address.Http}/{address.Peer}"));
+        var members = string.Join(
+            ',',
+            addresses.Select(address => $"{address.Id}={address.Http}/{peerHost}:{address.Peer}")
+        );
+        AdminToken = options.RequireTokens ? RandomNumberGenerator.GetHexString(64) : null;
         _timeout = options.Timeout;
         Endpoints = [.. addresses.Select(address => new Uri(address.Http))];
 
         // The client reads the token's file, and must fail before there is a folder to remove.
-        _clientOptions = new() { Endpoints = [.. Endpoints], TokenFile = AdminTokenFileOf(options.Arguments) };
+        _clientOptions = new()
+        {
+            Endpoints = [.. Endpoints],
+            Token = AdminToken,
+            TokenFile = AdminTokenFileOf(options.Arguments),
+        };
         Client = CreateClient();
         _folder = Directory.CreateTempSubdirectory("raftcluster-");
+        List<string> arguments = [.. options.Arguments];
+        if (options.NetworkFaults)
+        {
+            arguments.Add("--listen=127.0.0.1");
+        }
+
+        if (AdminToken is not null)
+        {
+            var file = Path.Combine(_folder.FullName, "admin-token");
+            File.WriteAllText(file, AdminToken);
+            arguments.Add($"--admin-token-file={file}");
+        }
+
         Nodes = addresses.ConvertAll(address => new TestClusterNode(
             this,
             address.Id,
             new Uri(address.Http),
+            options.NetworkFaults ? address.Peer : null,
             command.FileName,
             [
                 .. command.Arguments,
@@ -54,14 +79,16 @@ public sealed class TestCluster : IAsyncDisposable
                 "--http",
                 address.Http,
                 "--peer",
-                address.Peer,
+                $"{peerHost}:{address.Peer}",
                 "--members",
                 members,
                 "--exit-with-parent",
-                .. options.Arguments,
+                .. arguments,
             ]
         ));
-        ConnectionString = $"Endpoints={string.Join(',', addresses.Select(address => address.Http))}";
+        ConnectionString =
+            $"Endpoints={string.Join(',', addresses.Select(address => address.Http))}"
+            + (AdminToken is null ? "" : $";Token={AdminToken}");
     }
 
     /// <summary>The nodes, also those that are down.</summary>
@@ -73,7 +100,13 @@ public sealed class TestCluster : IAsyncDisposable
     /// <summary>The connection string, for a service's <c>ConnectionStrings:raft</c>.</summary>
     public string ConnectionString { get; }
 
-    /// <summary>A client that is disposed of with the cluster. It has the token of <c>--admin-token-file</c>.</summary>
+    /// <summary>
+    /// The token that <see cref="TestClusterOptions.RequireTokens"/> has generated, or null. It is in
+    /// <see cref="ConnectionString"/> too.
+    /// </summary>
+    public string? AdminToken { get; }
+
+    /// <summary>A client that is disposed of with the cluster. It has the administrator's token, if any.</summary>
     public RaftClusterClient Client { get; }
 
     /// <summary>Starts an empty cluster, and returns when all its nodes are ready.</summary>
@@ -92,6 +125,11 @@ public sealed class TestCluster : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, MaxNodes);
         options ??= new TestClusterOptions();
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Timeout, TimeSpan.Zero);
+        if (options.NetworkFaults && options.Arguments.Any(word => word.StartsWith("--tls-", StringComparison.Ordinal)))
+        {
+            throw new ArgumentException("NetworkFaults does not work with TLS between the nodes.", nameof(options));
+        }
+
         var command = NodeCommand.Find(options.NodePath);
         for (var tries = 1; ; tries++)
         {
@@ -122,9 +160,9 @@ public sealed class TestCluster : IAsyncDisposable
     /// <summary>Makes another client, with a session of its own. Its caller disposes of it.</summary>
     public RaftClusterClient CreateClient() => new(_clientOptions);
 
-    /// <summary>Waits until a running node leads, and returns it.</summary>
+    /// <summary>Waits until a node leads that is neither paused nor isolated, and returns it.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="InvalidOperationException">No majority runs.</exception>
+    /// <exception cref="InvalidOperationException">No majority runs and is connected.</exception>
     public Task<TestClusterNode> GetLeaderAsync(CancellationToken cancellationToken = default) =>
         UntilAsync(
             "No node leads",
@@ -132,11 +170,17 @@ public sealed class TestCluster : IAsyncDisposable
             {
                 if (!HasMajority)
                 {
-                    throw new InvalidOperationException("No node can lead, because no majority runs.");
+                    throw new InvalidOperationException(
+                        "No node can lead, because no majority runs unpaused and connected."
+                    );
                 }
 
-                var status = await Client.GetStatusAsync(cancellationToken).ConfigureAwait(false);
-                return Nodes.FirstOrDefault(node => node.IsRunning && node.Id == status.Leader?.Id);
+                // A node that has just been resumed may still claim to lead, so the newest term decides.
+                var connected = Nodes.Where(node => node.IsConnected).ToList();
+                var views = await Task.WhenAll(connected.Select(node => StatusOfAsync(node, cancellationToken)))
+                    .ConfigureAwait(false);
+                var newest = views.OfType<ClusterStatus>().MaxBy(view => (view.Term, view.Leader is not null));
+                return connected.Find(node => node.Id == newest?.Leader?.Id);
             },
             cancellationToken
         );
@@ -173,7 +217,7 @@ public sealed class TestCluster : IAsyncDisposable
     internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_isDisposed, this);
 
     /// <summary>
-    /// Waits until a node is ready. While no majority runs it can't become ready, so any response is enough.
+    /// Waits until a node is ready. Without a majority it can't become ready, so any response is enough.
     /// </summary>
     internal Task AwaitReadyAsync(TestClusterNode node, CancellationToken cancellationToken) =>
         UntilAsync(
@@ -183,12 +227,40 @@ public sealed class TestCluster : IAsyncDisposable
                 var health = await Client
                     .GetHealthAsync(node.Endpoint, _healthTimeout, cancellationToken)
                     .ConfigureAwait(false);
-                return health.Ready || !HasMajority ? node : null;
+                return health.Ready || !HasMajority || !node.IsConnected ? node : null;
             },
             cancellationToken
         );
 
-    private bool HasMajority => Nodes.Count(node => node.IsRunning) > Nodes.Count / 2;
+    /// <summary>Waits until a node follows no other. Until then it could forward over HTTP, past the proxies.</summary>
+    internal Task AwaitLeaderLostAsync(TestClusterNode node, CancellationToken cancellationToken) =>
+        UntilAsync(
+            $"{node.Id} still follows a leader",
+            async () =>
+                await StatusOfAsync(node, cancellationToken).ConfigureAwait(false)
+                    is { Leader: null }
+                        or { Role: "leader" }
+                    ? node
+                    : null,
+            cancellationToken
+        );
+
+    private bool HasMajority => Nodes.Count(node => node.IsConnected) > Nodes.Count / 2;
+
+    /// <summary>A node's own view; null if it does not respond.</summary>
+    private async Task<ClusterStatus?> StatusOfAsync(TestClusterNode node, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Client
+                .GetNodeStatusAsync(node.Endpoint, _healthTimeout, cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (RaftClusterException failed) when (failed.Code is not "unauthenticated")
+        {
+            return null;
+        }
+    }
 
     private static string? AdminTokenFileOf(IReadOnlyList<string> arguments) =>
         arguments
