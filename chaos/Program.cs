@@ -1,6 +1,8 @@
 using System.CommandLine;
+using System.Runtime.CompilerServices;
 using RaftCluster.Chaos;
 using RaftCluster.Chaos.Ageing;
+using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Archive;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
@@ -15,22 +17,35 @@ var configuration = new InvocationConfiguration
     ProcessTerminationTimeout = TimeSpan.FromSeconds(60),
     EnableDefaultExceptionHandler = false,
 };
-var root = new RootCommand(
-    "Breaks clusters the way machines break, and proves from what clients saw that no promise was broken."
-)
-{
-    RunCommand.Create(),
-    RunCommand.CreateCheck(),
-    RunCommand.CreateList(),
-    MutantSuite.Create(),
-    SitesCommand.Create(),
-    DocumentsCommand.Create(),
-    DevicesCommand.Create(),
-    ArchiveCommand.Create(),
-    AgeingCommand.Create(),
-    FloodCommand.Create(),
-    PowerCommand.Create(),
-};
-var parsed = root.Parse(args);
+
+// A word such as @body.json belongs to the user's command, and names no file of arguments.
+var parsed = CreateRoot().Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
 var code = await parsed.InvokeAsync(configuration);
 return parsed.Errors.Count > 0 ? Verdicts.Usage : code;
+
+static RootCommand CreateRoot()
+{
+    var root = new RootCommand("Starts a cluster, injects faults, and checks your application or the cluster itself.")
+    {
+        TestCommand.Create(),
+        RunCommand.Create(),
+        RunCommand.CreateCheck(),
+        RunCommand.CreateList(),
+    };
+
+    // These serve the product's developers, and most need its mutants or other programs. The compiler of machine
+    // code leaves them out of the packages only if the condition names this switch directly.
+    if (RuntimeFeature.IsDynamicCodeSupported)
+    {
+        root.Add(MutantSuite.Create());
+        root.Add(SitesCommand.Create());
+        root.Add(DocumentsCommand.Create());
+        root.Add(DevicesCommand.Create());
+        root.Add(ArchiveCommand.Create());
+        root.Add(AgeingCommand.Create());
+        root.Add(FloodCommand.Create());
+        root.Add(PowerCommand.Create());
+    }
+
+    return root;
+}

@@ -18,6 +18,9 @@ internal static class Verdicts
     /// <summary>The harness could not judge: neither proven nor disproven.</summary>
     public const int Unknown = 4;
 
+    /// <summary>The command of <c>test</c> failed, and no check found fault with the cluster.</summary>
+    public const int CommandFailed = 5;
+
     /// <summary>Interrupted before the end.</summary>
     public const int Interrupted = 130;
 }

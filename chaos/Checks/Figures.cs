@@ -8,11 +8,7 @@ namespace RaftCluster.Chaos.Checks;
 /// <param name="Reached">The measured value.</param>
 /// <param name="Target">The target for thirty minutes on two cores.</param>
 /// <param name="IsReached">Whether the target was reached; null when there was nothing to measure.</param>
-internal sealed record Figure(string Name, string Reached, string Target, bool? IsReached)
-{
-    /// <summary>Whether the target is an amount of faults, which only a long run can reach.</summary>
-    public bool NeedsLongRun { get; init; }
-}
+internal sealed record Figure(string Name, string Reached, string Target, bool? IsReached);
 
 /// <summary>
 /// Computes the statistics of a run. They never change the verdict, because they are targets rather than guarantees:
@@ -101,15 +97,12 @@ internal static class Figures
             AtMost("not judged", judged.Unjudged.Count, 0),
             AtLeast("faults that took effect", installed.Count, 300),
             AtLeast("kinds of them", installed.DistinctBy(fault => fault.Fault).Count(), 20),
-            new("of them overlapping", Percent(share), Percent(LeastOverlap), share >= LeastOverlap)
-            {
-                NeedsLongRun = true,
-            },
+            new("of them overlapping", Percent(share), Percent(LeastOverlap), share >= LeastOverlap),
             AtLeast("all nodes killed at once", Sum(history, fault => fault.KilledAll), 100),
             AtLeast("all power cut at once", Sum(history, fault => fault.PowerLostAll), 60),
             AtMost("acknowledged writes lost", Lost(judged), 0),
-            AtLeast($"bits turned and noticed (of {turned} turned)", noticed, 50),
-            AtMost("bits served wrongly", served, 0),
+            AtLeast($"bit flips detected (of {turned})", noticed, 50),
+            AtMost("corrupt reads", served, 0),
             Time($"write gap after a leader's crash alone ({alone.Count}): median", At(alone, 0.5), 600_000),
             Time("the longest", At(alone, 1), 1_000_000),
             Time(
@@ -183,7 +176,7 @@ internal static class Figures
             : 0;
 
     private static Figure AtLeast(string name, int count, int target) =>
-        new(name, Number(count), $"at least {Number(target)}", count >= target) { NeedsLongRun = true };
+        new(name, Number(count), $"at least {Number(target)}", count >= target);
 
     private static Figure AtMost(string name, int count, int target) =>
         new(name, Number(count), Number(target), count <= target);

@@ -1,3 +1,4 @@
+using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Checks.Registers;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Indexes;
@@ -16,15 +17,20 @@ internal sealed record Judgement(
     IReadOnlyList<(string Name, int Looked, int Broken)> Checks
 )
 {
-    /// <summary>ok, violated or unknown.</summary>
+    /// <summary>Whether the user's command failed. A violation takes precedence, because it may be the cause.</summary>
+    public bool CommandFailed { get; init; }
+
+    /// <summary>ok, violated, command failed or unknown.</summary>
     public string Verdict =>
         Violations.Count > 0 ? "violated"
+        : CommandFailed ? "command failed"
         : Unjudged.Count > 0 ? "unknown"
         : "ok";
 
     /// <summary>As an exit code.</summary>
     public int ExitCode =>
         Violations.Count > 0 ? Verdicts.Violated
+        : CommandFailed ? Verdicts.CommandFailed
         : Unjudged.Count > 0 ? Verdicts.Unknown
         : Verdicts.Ok;
 
@@ -32,6 +38,15 @@ internal sealed record Judgement(
     public static Judgement Of(RunHistory history)
     {
         var unjudged = new List<string>(history.End?.Unjudged ?? []);
+        var commandFailed = history.Command is { ExitCode: not 0 };
+        if (history.Command is { ProbesRemoved: true })
+        {
+            unjudged.Add(
+                $"the rows of the table {ProbeClient.Table} are gone; the command must leave that table alone"
+            );
+            return new Judgement([], unjudged, []) { CommandFailed = commandFailed };
+        }
+
         if (history.End is null)
         {
             unjudged.Add("the run did not come to its end, so what its end would have shown is unknown");
@@ -68,22 +83,26 @@ internal sealed record Judgement(
 
         var all = history.Operations;
         var registers = all.Where(operation => operation.Workload is Workload.Register or Workload.Session).ToList();
-        Check("linearizable, each key", registers.Count, RegisterCheck.Judge(registers, unjudged.Add));
+        Check("each key is linearizable", registers.Count, RegisterCheck.Judge(registers, unjudged.Add));
         Check(
-            "pictures at a revision",
+            "reads are consistent snapshots",
             all.Count(operation => operation.Consistency is not null),
             PictureCheck.Judge(all)
         );
         Check("sessions", all.Count(operation => operation.Session is not null), SessionCheck.Judge(all));
-        Check("revisions are one history", all.Count(AcknowledgedWrites.MakesARevision), WriteOrderCheck.Judge(all));
         Check(
-            "one leader a term, one state an index",
+            "revisions are unique and ordered",
+            all.Count(AcknowledgedWrites.MakesARevision),
+            WriteOrderCheck.Judge(all)
+        );
+        Check(
+            "one leader per term, one state per index",
             history.Views.Count,
             ViewCheck.Judge(history.Views, history.Faults)
         );
         CheckOf(Workload.Ledger, "acknowledged writes are kept", LedgerCheck.Judge);
         CheckOf(Workload.Counter, "exactly once", ExactlyOnceCheck.Judge);
-        CheckOf(Workload.Bank, "transactions, by the bank", BankCheck.Judge);
+        CheckOf(Workload.Bank, "transactions are atomic", BankCheck.Judge);
         CheckOf(Workload.List, "lists of appends", AppendCheck.Judge);
         CheckOf(Workload.Lock, "locks exclude, by a fenced counter", LockCheck.Judge);
         CheckOf(Workload.Lease, "leases", LeaseCheck.Judge);
@@ -132,9 +151,9 @@ internal sealed record Judgement(
         CheckOf(Workload.Dialogue, "a seen answer has its question", DialogueChecks.QuestionsComeFirst);
         CheckOf(Workload.Dialogue, "lists without a leader are whole and in order", DialogueChecks.ListsAreWhole);
         var sides = QuorumChecks.InPartitions(history);
-        Check("both sides go on with w=1", sides.Sum(side => side.Length), QuorumChecks.GoOn(sides));
+        Check("both sides of a partition accept w=1", sides.Sum(side => side.Length), QuorumChecks.GoOn(sides));
         Check(
-            "copies become equal",
+            "replicas converge",
             Workload.Leaderless.Count(table => history.Of(table).Any()),
             (history.End?.Violations ?? []).Where(IsOfCopies).Select(Ended)
         );
@@ -147,20 +166,20 @@ internal sealed record Judgement(
         );
         Check("the feed is the log", history.Feed.Count, FeedCheck.Judge(history.Feed, all));
         Check("subscriptions deliver all, in order", history.Deliveries.Count, DeliveryCheck.Judge(history));
-        Check("recovery in time", history.Faults.Count, Gaps.Judge(history));
+        Check("service resumes after faults", history.Faults.Count, Gaps.Judge(history));
         Check(
-            "answers say what became of a write",
+            "responses state the outcome of a write",
             all.Count,
             all.Where(operation => operation.Outcome == Outcome.Dishonest).Select(Dishonest)
         );
         Check(
-            "disks and ends of nodes",
+            "logs match, and no node crashes",
             history.Run?.Nodes.Count ?? 0,
             (history.End?.Violations ?? [])
                 .Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation) && !IsOfIndexes(violation))
                 .Select(Ended)
         );
-        return new Judgement(violations, unjudged, checks);
+        return new Judgement(violations, unjudged, checks) { CommandFailed = commandFailed };
     }
 
     private static Violation Dishonest(Operation operation) =>

@@ -41,7 +41,7 @@ internal static class PictureCheck
     {
         if (rowRevision > read.Revision)
         {
-            yield return Broken(read, key, $"no row newer than the picture, {read.Revision}", $"one of {rowRevision}");
+            yield return Broken(read, key, $"no row newer than the snapshot, {read.Revision}", $"one of {rowRevision}");
         }
 
         var isRightlyGone = rowRevision is null && writes.IsPerhapsDeleted(key);
@@ -87,7 +87,7 @@ internal static class PictureCheck
         string found,
         params Operation[] others
     ) =>
-        new(Promise.PicturesAreWhole, $"{key} at revision {read.Revision} on {read.Node}", expected, found)
+        new(Promise.SnapshotsAreConsistent, $"{key} at revision {read.Revision} on {read.Node}", expected, found)
         {
             Evidence = [.. others, read],
         };

@@ -134,7 +134,12 @@ internal static class TableCheck
     private static decimal Number(string text) => decimal.Parse(text, CultureInfo.InvariantCulture);
 
     private static Violation Broken(Operation read, string key, string expected, string found, Operation[] others) =>
-        new(Promise.PicturesAreWhole, $"{key} of the table at revision {read.Revision} on {read.Node}", expected, found)
+        new(
+            Promise.SnapshotsAreConsistent,
+            $"{key} of the table at revision {read.Revision} on {read.Node}",
+            expected,
+            found
+        )
         {
             Evidence = [.. others, read with { Rows = null }],
         };

@@ -35,7 +35,7 @@ internal enum Promise
     SessionsGoForward,
 
     /// <summary>A snapshot at a revision shows exactly what was written up to it.</summary>
-    PicturesAreWhole,
+    SnapshotsAreConsistent,
 
     /// <summary>A term has one leader at most.</summary>
     OneLeaderATerm,

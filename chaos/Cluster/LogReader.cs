@@ -112,6 +112,9 @@ internal static class LogReader
             [
                 .. transactions
                     .EnumerateArray()
+                    .SelectMany(each =>
+                        each.TryGetProperty("then", out var then) ? [.. then.EnumerateArray()] : new[] { each }
+                    )
                     .Where(each => each.TryGetProperty("key", out _))
                     .Select(each => each.GetProperty("key").GetString()!),
             ]

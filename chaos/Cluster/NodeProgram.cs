@@ -13,16 +13,22 @@ internal sealed record NodeProgram(string Path)
     /// <summary>Whether the runtime runs it.</summary>
     public bool IsAssembly => Path.EndsWith(".dll", StringComparison.Ordinal);
 
-    /// <summary>Finds the specified program, or else the one built in this working copy.</summary>
+    /// <summary>Finds the specified program, or else the one of this package or working copy.</summary>
     /// <param name="path">Where the named one is; null for none.</param>
     /// <param name="configuration">The build configuration to look for; null for the one that this program was built
     /// in.</param>
-    /// <exception cref="HarnessException">This working copy has none.</exception>
+    /// <exception cref="HarnessException">There is none.</exception>
     public static NodeProgram Find(string? path, string? configuration = null)
     {
+        path ??= Installation.IsPackaged ? System.IO.Path.Combine(AppContext.BaseDirectory, "raftcluster-node") : null;
         if (path is not null)
         {
-            return new NodeProgram(System.IO.Path.GetFullPath(path));
+            return File.Exists(path)
+                ? new NodeProgram(System.IO.Path.GetFullPath(path))
+                : throw new HarnessException($"there is no node at '{path}': name one with --program")
+                {
+                    IsUsage = true,
+                };
         }
 
         var built = new DirectoryInfo(AppContext.BaseDirectory);

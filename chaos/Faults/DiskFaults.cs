@@ -308,7 +308,7 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
         }
 
         context.Violate(
-            new Violation(Promise.NodesRecover, node.Id, "a node that is rebuilt after bits of it turned", node.End)
+            new Violation(Promise.NodesRecover, node.Id, "a node that is rebuilt after bit flips", node.End)
         );
     }
 

@@ -91,7 +91,7 @@ internal static class FaultList
         ),
         new OldFolderFault("old-folder", "a node starts on an old copy of its log, vote and rows"),
         new CompactFault("compact", "old history is dropped"),
-        new BitRotFault("bit-rot", "bits of a stopped node's log and rows turn"),
+        new BitRotFault("bit-rot", "bit flips in a stopped node's log and rows"),
         new LostDiskFault("lose-disk", "a node comes back with an empty data folder", isWhole: true),
         new SecondMajorityFault(
             "lose-disk-paused",

@@ -6,6 +6,8 @@ namespace RaftCluster.Chaos.Faults;
 /// <summary>Linux system calls that .NET does not expose.</summary>
 internal static partial class LinuxCalls
 {
+    public const int ForceKill = 9;
+
     public const int Terminate = 15;
 
     public const int Continue = 18;
@@ -19,6 +21,9 @@ internal static partial class LinuxCalls
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Open(string path, int flags);
+
+    [LibraryImport("libc", EntryPoint = "mkfifo", StringMarshalling = StringMarshalling.Utf8)]
+    public static partial int MakeFifo(string path, UnixFileMode mode);
 
     [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
     public static partial int IoCtl(SafeFileHandle file, nuint request, ref uint argument);

@@ -16,16 +16,23 @@ internal sealed record Machine(
 )
 {
     /// <summary>Probes the machine, using the system's temporary folder.</summary>
-    public static Task<Machine> ProbeAsync() =>
-        ProbeAsync(Path.Combine(Path.GetTempPath(), $"raftcluster-chaos-probe-{Environment.ProcessId}"));
+    public static async Task<Machine> ProbeAsync()
+    {
+        var own = Directory.CreateTempSubdirectory("raftcluster-chaos-");
+        var machine = await ProbeAsync(Path.Combine(own.FullName, "probe"));
+        own.Delete();
+        return machine;
+    }
 
     /// <summary>Probes the machine.</summary>
     /// <param name="folder">A scratch folder, which is created and removed.</param>
-    public static async Task<Machine> ProbeAsync(string folder) =>
+    /// <param name="disks">Whether to try mounting a disk.</param>
+    /// <param name="namespaces">Whether to try adding a bridge and namespaces.</param>
+    public static async Task<Machine> ProbeAsync(string folder, bool disks = true, bool namespaces = true) =>
         new(
-            await PowerProbe.WhyNotAsync(folder),
-            OperatingSystem.IsLinux() ? await Tool.TryAsync("gcc", "--version") : "it takes Linux",
-            await NetworkProbe.WhyNotAsync(),
+            disks ? await PowerProbe.WhyNotAsync(folder) : "the run has no disks of its own",
+            OperatingSystem.IsLinux() ? await Shim.WhyNotAsync(folder) : "it takes Linux",
+            namespaces ? await NetworkProbe.WhyNotAsync() : "it takes --network namespaces",
             MemoryGroup.WhyNot()
         );
 }

@@ -65,12 +65,15 @@ internal static class NodeShim
         string node
     )
     {
-        await Tool.RunAsync("mkfifo", Pipe(folder, node));
+        if (LinuxCalls.MakeFifo(Pipe(folder, node), UnixFileMode.UserRead | UnixFileMode.UserWrite) != 0)
+        {
+            throw new HarnessException($"the named pipe {Pipe(folder, node)} can't be created");
+        }
+
         await File.WriteAllBytesAsync(Clock(folder, node), new byte[sizeof(long)]);
         await File.WriteAllBytesAsync(Calls(folder, node), new byte[ToldBytes]);
-        return new Dictionary<string, string>
+        return new Dictionary<string, string>(Shim.EnvironmentOf(library))
         {
-            ["LD_PRELOAD"] = library,
             ["CHAOS_FAIL_SYNC"] = Pipe(folder, node),
             [ClockVariable] = Clock(folder, node),
             ["CHAOS_CALLS"] = Calls(folder, node),

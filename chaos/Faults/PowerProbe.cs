@@ -14,9 +14,9 @@ internal static class PowerProbe
     /// <returns>Why the power can't be cut on this machine; null if it can.</returns>
     public static async Task<string?> WhyNotAsync(string folder)
     {
-        if (!OperatingSystem.IsLinux())
+        if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess)
         {
-            return "cutting the power of a disk takes Linux";
+            return "mounting a disk takes root on Linux";
         }
 
         Directory.CreateDirectory(folder);

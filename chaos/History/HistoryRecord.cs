@@ -11,6 +11,7 @@ namespace RaftCluster.Chaos.History;
 [JsonDerivedType(typeof(FeedRecord), "feed")]
 [JsonDerivedType(typeof(DeliveryRecord), "delivery")]
 [JsonDerivedType(typeof(ProgressRecord), "progress")]
+[JsonDerivedType(typeof(CommandRecord), "command")]
 [JsonDerivedType(typeof(EndRecord), "end")]
 internal abstract record HistoryRecord;
 

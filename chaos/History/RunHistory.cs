@@ -31,6 +31,9 @@ internal sealed class RunHistory
                 case ProgressRecord progress:
                     Progress.Add(progress);
                     break;
+                case CommandRecord command:
+                    Command = command;
+                    break;
                 case EndRecord end:
                     End = end;
                     break;
@@ -60,6 +63,9 @@ internal sealed class RunHistory
 
     /// <summary>What the cluster said of the subscriptions, in order.</summary>
     public List<ProgressRecord> Progress { get; } = [];
+
+    /// <summary>The end of the user's command; null if there was none.</summary>
+    public CommandRecord? Command { get; }
 
     /// <summary>The final record; null if the run did not finish.</summary>
     public EndRecord? End { get; }

@@ -1,119 +1,143 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Report;
 
-/// <summary>Generates the HTML report as one self-contained file.</summary>
-internal static class Page
+/// <summary>Generates the HTML report as one file. The properties are its script's data, in microseconds.</summary>
+internal sealed class Page
 {
-    private const int MostOpen = 2_000;
+    /// <summary>The plot of latency keeps one request of each outcome in each cell of this grid.</summary>
+    private const int Columns = 1_500;
+    private const int RowsPerDecade = 12;
 
-    /// <summary>Creates it.</summary>
-    public static string Of(
-        RunHistory history,
-        Judgement judged,
-        IReadOnlyList<Gap> gaps,
-        IReadOnlyList<Figure> figures,
-        string summary
-    )
-    {
-        using var stream = typeof(Page).Assembly.GetManifestResourceStream("page.html")!;
-        using var reader = new StreamReader(stream);
-        var data = JsonSerializer.Serialize(
-            new
-            {
-                verdict = judged.Verdict,
-                command = history.Run?.Command,
-                nodes = history.Run?.Nodes ?? [],
-                end = history
-                    .Operations.Select(operation => operation.End)
-                    .Concat(history.Faults.Select(fault => fault.End))
-                    .DefaultIfEmpty(1)
-                    .Max(),
-                faults = history.Faults.Select(fault => new
-                {
-                    fault.Fault,
-                    fault.Nodes,
-                    fault.Begin,
-                    fault.End,
-                    Effect = fault.Effect.ToString(),
-                    fault.Detail,
-                    WriteGap = gaps.FirstOrDefault(gap => gap.Fault == fault)?.Write,
-                }),
-                roles = history.Views.GroupBy(view => view.Node).ToDictionary(node => node.Key, Roles),
-                rates = Rates(history),
-                unknown = history
-                    .Operations.Where(operation => operation.IsOpen)
-                    .Take(MostOpen)
-                    .Select(operation => new[] { operation.Begin, operation.End }),
-                violations = judged.Violations.Select(violation => new
-                {
-                    Text = violation.ToString(),
-                    At = violation.Evidence.Select(operation => operation.Begin).DefaultIfEmpty(-1).Max(),
-                    Evidence = violation.Evidence.Select(operation => operation.ToString()),
-                }),
-                figures = figures.Select(figure => new
-                {
-                    figure.Name,
-                    figure.Reached,
-                    figure.Target,
-                    Mark = RunReport.Mark(figure),
-                }),
-                summary,
-            },
-            JsonSerializerOptions.Web
+    private const long Tenth = 100_000;
+
+    /// <summary>A node without a new status for this long gets a gap in its bar.</summary>
+    private const long Silence = 1_500_000;
+
+    private readonly RunHistory _history;
+    private readonly Judgement _judged;
+    private readonly RunReport _report;
+
+    private Page(RunHistory history, Judgement judged, RunReport report) =>
+        (_history, _judged, _report) = (history, judged, report);
+
+    public string Verdict => _judged.Verdict;
+
+    public string Headline => _report.Headline;
+
+    public string Totals => _report.Totals;
+
+    public IReadOnlyList<string> Unjudged => _judged.Unjudged;
+
+    public string? Repeat => _history.Run?.Command;
+
+    public CommandRecord? Command => _history.Command;
+
+    public string Output => _report.Output;
+
+    public ReportTable Checks => _report.Checks;
+
+    public IReadOnlyList<ReportTable> Details => _report.Details;
+
+    public IReadOnlyList<string> Nodes => _history.Run?.Nodes ?? [];
+
+    public long End =>
+        _history.Operations.Select(each => each.End).Concat(_history.Faults.Select(each => each.End)).Append(1).Max();
+
+    public IEnumerable<FaultSpan> Faults =>
+        _history.Faults.Select(fault => new FaultSpan(
+            fault,
+            _report.Gaps.FirstOrDefault(gap => gap.Fault == fault)?.Write
+        ));
+
+    public IEnumerable<Finding> Violations =>
+        from violation in _judged.Violations.Take(RunReport.MostViolations)
+        select new Finding(
+            violation.ToString(),
+            violation.Evidence.Select(operation => operation.Begin).DefaultIfEmpty(-1).Max(),
+            string.Join('\n', violation.Evidence)
         );
 
-        // The embedded data must not contain anything that would end the script element.
-        return reader
-            .ReadToEnd()
-            .Replace("\"DATA\"", data.Replace("<", "\\u003c", StringComparison.Ordinal), StringComparison.Ordinal);
-    }
-
-    /// <summary>Spans of one role and term each.</summary>
-    private static List<object[]> Roles(IEnumerable<ViewRecord> views)
+    /// <summary>Spans of one node, role and term each.</summary>
+    public IEnumerable<RoleSpan> Roles
     {
-        var spans = new List<object[]>();
-        ViewRecord? first = null,
-            last = null;
-        foreach (var view in views)
+        get
         {
-            if (first is not null && (view.Role, view.Term) != (first.Role, first.Term))
+            var spans = new List<RoleSpan>();
+            foreach (var view in _history.Views.OrderBy(view => view.Node, StringComparer.Ordinal))
             {
-                spans.Add([first.Role, first.Term, first.Begin, last!.End]);
-                first = view;
+                if (
+                    spans is [.., var last]
+                    && (last.Node, last.Role, last.Term) == (view.Node, view.Role, view.Term)
+                    && view.End - last.End < Silence
+                )
+                {
+                    spans[^1] = last with { End = view.End };
+                }
+                else
+                {
+                    spans.Add(new(view.Node, view.Role, view.Term, view.Begin, view.End));
+                }
             }
 
-            (first, last) = (first ?? view, view);
+            return spans;
         }
-
-        if (first is not null)
-        {
-            spans.Add([first.Role, first.Term, first.Begin, last!.End]);
-        }
-
-        return spans;
     }
 
-    /// <summary>Operations that ended in each tenth of a second: done, failed, unknown.</summary>
-    private static int[][] Rates(RunHistory history)
+    /// <summary>For each series, the requests that ended in each tenth of a second.</summary>
+    public int[][] Rates
     {
-        const long Tenth = 100_000;
-        var length = (int)(history.Operations.Select(operation => operation.End).DefaultIfEmpty(0).Max() / Tenth) + 1;
-        int[][] rates = [new int[length], new int[length], new int[length]];
-        foreach (var operation in history.Operations)
+        get
         {
-            rates[
-                operation.Outcome switch
-                {
-                    Outcome.Ok => 0,
-                    Outcome.Failed => 1,
-                    _ => 2,
-                }
-            ][operation.End / Tenth]++;
+            var length = (End / Tenth) + 1;
+            int[][] rates = [new int[length], new int[length], new int[length]];
+            _history.Operations.ForEach(operation => rates[SeriesOf(operation)][operation.End / Tenth]++);
+            return rates;
         }
-
-        return rates;
     }
+
+    /// <summary>Start, latency and series of requests. Unlike a random sample, the grid keeps every outlier.</summary>
+    public IEnumerable<long[]> Latencies
+    {
+        get
+        {
+            var column = (End / Columns) + 1;
+            return _history
+                .Operations.Select(each => new[] { each.Begin, Math.Max(1, each.End - each.Begin), SeriesOf(each) })
+                .DistinctBy(point => (point[0] / column, (int)(Math.Log10(point[1]) * RowsPerDecade), point[2]))
+                .OrderBy(point => point[2]);
+        }
+    }
+
+    /// <summary>Creates it.</summary>
+    public static string Of(RunHistory history, Judgement judged, RunReport report)
+    {
+        using var reader = new StreamReader(typeof(Page).Assembly.GetManifestResourceStream("page.html")!);
+
+        // The default encoder escapes '<', so no text can end the script element.
+        var data = JsonSerializer.Serialize(new Page(history, judged, report), PageJson.Default.Page);
+        return reader.ReadToEnd().Replace("\"DATA\"", data, StringComparison.Ordinal);
+    }
+
+    /// <summary>0 is ok, 1 failed and 2 unknown. A false condition has a revision, and is no error.</summary>
+    private static int SeriesOf(Operation operation) =>
+        operation switch
+        {
+            { IsOpen: true } => 2,
+            { Outcome: Outcome.Failed, Revision: null } => 1,
+            _ => 0,
+        };
+
+    internal sealed record FaultSpan(FaultRecord Record, long? WriteGap);
+
+    internal sealed record RoleSpan(string Node, string Role, long Term, long Begin, long End);
+
+    internal sealed record Finding(string Text, long At, string Evidence);
 }
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(Page))]
+internal sealed partial class PageJson : JsonSerializerContext;

@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Text;
+using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.History;
 
@@ -14,173 +14,181 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
     /// <summary>The summary in a run's folder.</summary>
     public const string SummaryName = "report.md";
 
-    /// <summary>
-    /// This many violations are shown with the nodes' logs. One cause usually produces many violations.
-    /// </summary>
-    private const int MostAtLength = 5;
+    /// <summary>One cause usually produces many violations, so the reports show only the first ones.</summary>
+    public const int MostViolations = 200;
 
-    private const int MostInShort = 200;
+    private const int MostWithLogs = 5;
+    private const int OutputBytes = 8 << 10;
+    private const int OutputLines = 20;
 
-    private readonly IReadOnlyList<Gap> _gaps = Gaps.Measure(history);
+    public IReadOnlyList<Gap> Gaps { get; } = Chaos.Checks.Gaps.Measure(history);
 
-    /// <summary>The figures beside their targets. A short run has no target for its amount of faults.</summary>
-    public IReadOnlyList<Figure> Figures =>
-        field ??= [
-            .. Checks
-                .Figures.Of(history, judged, _gaps)
-                .Select(figure =>
-                    figure.NeedsLongRun && !IsLong ? figure with { Target = "", IsReached = null } : figure
-                ),
-        ];
+    /// <summary>The verdict in sentences: one on the command, if there was any, and one on the cluster.</summary>
+    public string Headline =>
+        (history.Command is { } command ? $"{command.Result} " : "")
+        + (
+            judged.Violations.Count > 0 ? "The cluster broke a guarantee."
+            : judged.Unjudged.Count > 0 ? "The run is inconclusive."
+            : "The cluster kept its guarantees."
+        );
 
-    private bool IsLong =>
-        history.Operations.Any(static operation => operation.Begin >= 30 * TimeSpan.MicrosecondsPerMinute);
-
-    /// <summary>The figures in one line.</summary>
-    public string InOneLine
+    public string Totals
     {
         get
         {
             var injected = history.Faults.Where(fault => fault.Effect == Effect.Installed).ToList();
-            return string.Create(
-                CultureInfo.InvariantCulture,
-                $": {history.Operations.Count} operations ({Count(Outcome.Ok)} ok, {Count(Outcome.Failed)} failed, "
-                    + $"{Count(Outcome.Unknown)} unknown), "
-                    + $"{history.Feed.Count} events; "
-                    + $"{injected.Count} faults of {injected.DistinctBy(fault => fault.Fault).Count()} kinds, "
-                    + $"{injected.Count(fault => history.Faults.Any(fault.Overlaps))} overlapping, "
-                    + $"{history.Faults.Count - injected.Count} without effect; "
-                    + $"{judged.Violations.Count} violations, {judged.Unjudged.Count} not judged"
-            );
+            return $"Faults injected: {injected.Count}; kinds: {injected.DistinctBy(fault => fault.Fault).Count()}. "
+                + $"Requests of the harness: {Count(Outcome.Ok)} ok, {Count(Outcome.Failed)} failed, "
+                + $"{Count(Outcome.Unknown)} unknown.";
+        }
+    }
+
+    /// <summary>The checks that had anything to examine, the failed ones first.</summary>
+    public ReportTable Checks =>
+        new(
+            "Checks",
+            ["Check", "Examined", "Result"],
+            [
+                .. from check in judged.Checks
+                where check.Looked + check.Broken > 0
+                orderby check.Broken == 0
+                select new[] { check.Name, $"{check.Looked}", check.Broken == 0 ? "ok" : $"{check.Broken} violated" },
+            ]
+        );
+
+    /// <summary>The figures of <c>run</c>. They have targets only if it was as long as the targets assume.</summary>
+    public ReportTable Figures
+    {
+        get
+        {
+            var isLong = history.Operations.Any(operation => operation.Begin >= 30 * TimeSpan.MicrosecondsPerMinute);
+            string[] columns = isLong ? ["Figure", "Value", "Target for a 30-minute run", ""] : ["Figure", "Value"];
+            var rows =
+                from figure in history.Command is null ? Chaos.Checks.Figures.Of(history, judged, Gaps) : []
+                where figure.IsReached is not null && (isLong || figure.Reached != "0")
+                let mark = figure.IsReached == true ? "reached" : "not reached"
+                select new[] { figure.Name, figure.Reached, figure.Target, mark };
+            return new("Figures", columns, [.. rows.Select(row => row[..columns.Length])]);
+        }
+    }
+
+    /// <summary>The tables that follow the checks.</summary>
+    public IReadOnlyList<ReportTable> Details =>
+        [
+            new(
+                "Faults",
+                [
+                    "Fault",
+                    "Injected",
+                    "No effect seen",
+                    "Skipped",
+                    "Write gap alone: median, longest",
+                    "Read gap alone: median, longest",
+                    "Write gap among other faults: median, longest",
+                ],
+                [
+                    .. history
+                        .Faults.GroupBy(fault => fault.Fault)
+                        .OrderBy(kind => kind.Key, StringComparer.Ordinal)
+                        .Select(RowOf),
+                ]
+            ),
+            new(
+                "Faults that could not be injected",
+                ["Fault", "Reason"],
+                [.. history.Run?.Skipped.Select(each => new[] { each.Key, each.Value }) ?? []]
+            ),
+            Figures,
+        ];
+
+    /// <summary>The last lines of a command that failed; empty otherwise.</summary>
+    public string Output
+    {
+        get
+        {
+            var path = Path.Combine(folder, CommandProcess.OutputName);
+            if (!judged.CommandFailed || !File.Exists(path))
+            {
+                return "";
+            }
+
+            using var reader = File.OpenText(path);
+            reader.BaseStream.Position = Math.Max(0, reader.BaseStream.Length - OutputBytes);
+            return string.Join('\n', reader.ReadToEnd().TrimEnd().Split('\n').TakeLast(OutputLines));
         }
     }
 
     /// <summary>Writes both.</summary>
     public void Save()
     {
-        var summary = Summary();
-        File.WriteAllText(Path.Combine(folder, SummaryName), summary);
-        File.WriteAllText(Path.Combine(folder, PageName), Page.Of(history, judged, _gaps, Figures, summary));
+        File.WriteAllText(Path.Combine(folder, SummaryName), Summary());
+        File.WriteAllText(Path.Combine(folder, PageName), Page.Of(history, judged, this));
     }
 
     private string Summary()
     {
         var text = new StringBuilder();
-        text.Append(
-            CultureInfo.InvariantCulture,
-            $"# {judged.Verdict}{InOneLine}\n\n```\n{history.Run?.Command}\n```\n\n"
-        );
-        foreach (var violation in judged.Violations.Take(MostAtLength))
-        {
-            text.Append(CultureInfo.InvariantCulture, $"## Violated: {violation.Promise}, {violation.Subject}\n\n");
-            text.Append(CultureInfo.InvariantCulture, $"Expected {violation.Expected}; found {violation.Found}.\n\n");
-            if (violation.Evidence.Count > 0)
-            {
-                text.Append("The operations that show it:\n\n```\n")
-                    .AppendJoin('\n', violation.Evidence)
-                    .Append("\n```\n\n");
-                text.Append("What nodes said then:\n\n```\n")
-                    .AppendJoin('\n', NodeLogs.Around(history, folder, violation.Evidence))
-                    .Append("\n```\n\n");
-            }
-        }
-
-        foreach (var violation in judged.Violations.Skip(MostAtLength).Take(MostInShort))
-        {
-            text.Append(CultureInfo.InvariantCulture, $"- {violation}\n");
-        }
-
-        if (judged.Violations.Count > MostAtLength + MostInShort)
-        {
-            text.Append(
-                CultureInfo.InvariantCulture,
-                $"- and {judged.Violations.Count - MostAtLength - MostInShort} more\n"
-            );
-        }
-
+        Paragraph($"# {judged.Verdict}\n\n{Headline} {Totals}");
         foreach (var unjudged in judged.Unjudged)
         {
-            text.Append(CultureInfo.InvariantCulture, $"- not judged: {unjudged}\n");
+            Paragraph($"Inconclusive: {unjudged}.");
         }
 
-        text.Append("\n| Figure | Here | Target | |\n|---|---:|---:|---|\n");
-        foreach (var figure in Figures)
+        Block("To repeat the run:", history.Run?.Command ?? "");
+        Block("The command's last lines:", Output);
+        text.Append(Checks.ToMarkdown());
+        foreach (var violation in judged.Violations.Take(MostWithLogs))
         {
-            text.Append(
-                CultureInfo.InvariantCulture,
-                $"| {figure.Name} | {figure.Reached} | {figure.Target} | {Mark(figure)} |\n"
-            );
-        }
-
-        text.Append("\n| Check | Looked at | Broken |\n|---|---:|---:|\n");
-        foreach (var (name, looked, broken) in judged.Checks)
-        {
-            text.Append(CultureInfo.InvariantCulture, $"| {name} | {looked} | {broken} |\n");
-        }
-
-        text.Append(
-            "\n| Fault | Installed | Indeterminate | Skipped | Write gap alone: median, longest | Read gap alone: "
-                + "median, longest |\n|---|---:|---:|---:|---:|---:|\n"
-        );
-        foreach (
-            var fault in history
-                .Faults.GroupBy(fault => fault.Fault)
-                .OrderBy(fault => fault.Key, StringComparer.Ordinal)
-        )
-        {
-            var gaps = _gaps
-                .Where(gap => gap.Fault.Fault == fault.Key && !history.Faults.Any(gap.Fault.Overlaps))
-                .ToList();
-            text.Append(
-                CultureInfo.InvariantCulture,
-                $"| {fault.Key} | {Of(fault, Effect.Installed)} | {Of(fault, Effect.Indeterminate)} "
-                    + $"| {Of(fault, Effect.Skipped)} | {Times(gaps, gap => gap.Write)} "
-                    + $"| {Times(gaps, gap => gap.Read)} |\n"
-            );
-        }
-
-        text.Append(
-            CultureInfo.InvariantCulture,
-            $"\nWith other faults in force at the same time, the longest gap was {Longest(gap => gap.Write)} of writes,"
-                + $" {Longest(gap => gap.Read)} of reads.\n"
-        );
-        if (history.Run?.Skipped.Count > 0)
-        {
-            text.Append("\nSkipped on this machine, and so not tried:\n\n");
-            foreach (var (fault, whyNot) in history.Run.Skipped)
+            Paragraph($"## Violated: {violation.Promise}, {violation.Subject}");
+            Paragraph($"Expected {violation.Expected}; found {violation.Found}.");
+            if (violation.Evidence.Count > 0)
             {
-                text.Append(CultureInfo.InvariantCulture, $"- {fault}: {whyNot}\n");
+                Block("The operations that show it:", string.Join('\n', violation.Evidence));
+                Block("The nodes' logs:", string.Join('\n', NodeLogs.Around(history, folder, violation.Evidence)));
             }
         }
 
-        return text.ToString();
+        foreach (var violation in judged.Violations.Take(MostWithLogs..MostViolations))
+        {
+            Paragraph($"- {violation}");
+        }
+
+        return text.AppendJoin("", Details.Select(table => table.ToMarkdown())).ToString();
+
+        void Paragraph(string paragraph) => text.Append(paragraph).Append("\n\n");
+
+        // Indentation, because the lines could close a fence.
+        void Block(string title, string lines)
+        {
+            if (lines.Length > 0)
+            {
+                Paragraph($"{title}\n\n    {lines.ReplaceLineEndings("\n    ")}");
+            }
+        }
     }
 
-    /// <summary>Whether a figure is reached, in a word.</summary>
-    public static string Mark(Figure figure) =>
-        figure.IsReached switch
-        {
-            true => "reached",
-            false => "not reached",
-            null => figure.NeedsLongRun ? "" : "not measured",
-        };
+    private string[] RowOf(IGrouping<string, FaultRecord> kind)
+    {
+        var byOverlap = Gaps.Where(gap => gap.Fault.Fault == kind.Key)
+            .ToLookup(gap => history.Faults.Any(gap.Fault.Overlaps));
+        return
+        [
+            kind.Key,
+            With(Effect.Installed),
+            With(Effect.Indeterminate),
+            With(Effect.Skipped),
+            Times(byOverlap[false].Select(gap => gap.Write)),
+            Times(byOverlap[false].Select(gap => gap.Read)),
+            Times(byOverlap[true].Select(gap => gap.Write)),
+        ];
 
-    private string Longest(Func<Gap, long> which) =>
-        string.Create(CultureInfo.InvariantCulture, $"{_gaps.Select(which).DefaultIfEmpty(0).Max() / 1e6:0.00} s");
+        string With(Effect effect) => $"{kind.Count(fault => fault.Effect == effect)}";
+    }
 
     private int Count(Outcome outcome) => history.Operations.Count(operation => operation.Outcome == outcome);
 
-    private static int Of(IEnumerable<FaultRecord> faults, Effect effect) =>
-        faults.Count(fault => fault.Effect == effect);
-
-    private static string Times(List<Gap> gaps, Func<Gap, long> which)
-    {
-        var sorted = gaps.Select(which).Order().ToList();
-        return sorted.Count == 0
-            ? "–"
-            : string.Create(
-                CultureInfo.InvariantCulture,
-                $"{sorted[(sorted.Count - 1) / 2] / 1e6:0.00} s, {sorted[^1] / 1e6:0.00} s"
-            );
-    }
+    private static string Times(IEnumerable<long> micros) =>
+        micros.Order().ToList() is [.., var longest] sorted
+            ? $"{sorted[(sorted.Count - 1) / 2] / 1e6:0.00} s, {longest / 1e6:0.00} s"
+            : "–";
 }

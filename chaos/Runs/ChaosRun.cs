@@ -17,6 +17,12 @@ internal sealed class ChaosRun : IAsyncDisposable
     /// <summary>The name of the history in a run's folder.</summary>
     public const string HistoryName = "history.jsonl";
 
+    /// <summary>Why an interrupted run has no verdict.</summary>
+    public const string Interrupted = "the run was interrupted before its final checks";
+
+    /// <summary>A terminal sends Ctrl-C to the nodes too, but they must run until the faults are healed.</summary>
+    private static readonly string[] _ignoreInterrupt = ["/bin/sh", "-c", "trap '' INT && exec \"$@\"", "sh"];
+
     /// <summary>Logs are truncated often, so that a node that was down needs a snapshot.</summary>
     private static readonly string[] _options =
     [
@@ -37,6 +43,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     private readonly List<string> _unjudged = [];
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _watching = new();
+    private Task _watcher = Task.CompletedTask;
 
     private ChaosRun(RunOptions options, Journal journal, NodeNetwork network, NodeGroup group, FaultContext context)
     {
@@ -51,7 +58,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     /// <summary>The current phase, for display.</summary>
-    public string Phase { get; private set; } = "starting nodes";
+    public string Phase { get; set; } = "starting nodes";
 
     /// <summary>What was recorded.</summary>
     public Journal Journal { get; }
@@ -138,13 +145,14 @@ internal sealed class ChaosRun : IAsyncDisposable
                 OwnDisks = faults.Any(fault => fault.NeedsDisks),
                 Options =
                 [
-                    .. _options,
+                    // An application gets the defaults, as in production.
+                    .. options.Application is null ? _options : [],
                     .. options.Slow ? _slowOptions : [],
                     .. network.Options,
-                    .. await NewerOptionsAsync(program, options.Slow),
+                    .. options.Application is null ? await NewerOptionsAsync(program, options.Slow) : [],
                     .. options.NodeOptions,
                 ],
-                LauncherOf = network.LauncherOf,
+                LauncherOf = id => [.. _ignoreInterrupt, .. network.LauncherOf(id)],
                 HasSpare = hasSpare,
                 EnvironmentOf = id => environments[id],
             }
@@ -170,11 +178,9 @@ internal sealed class ChaosRun : IAsyncDisposable
         return run = new ChaosRun(options, journal, network, group, context);
     }
 
-    /// <summary>Runs it to its end.</summary>
-    /// <param name="plan">The faults and their times.</param>
-    /// <param name="time">How long clients work at least, also when nothing is injected.</param>
-    /// <exception cref="HarnessException">The cluster did not even start.</exception>
-    public async Task RunAsync(IReadOnlyList<PlannedFault> plan, TimeSpan time)
+    /// <summary>Starts the nodes, and waits until they have a leader.</summary>
+    /// <exception cref="HarnessException">The cluster did not start.</exception>
+    public async Task StartAsync()
     {
         foreach (var node in Group.Nodes)
         {
@@ -190,12 +196,27 @@ internal sealed class ChaosRun : IAsyncDisposable
                     view?.Leader is not null
                 )
         );
+        if (Group.Nodes.FirstOrDefault(node => node.ExitCode == Verdicts.Usage) is { } rejecting)
+        {
+            await rejecting.GoneAsync();
+            throw new HarnessException(rejecting.LastWords) { IsUsage = true };
+        }
+
         if (!serves || await Context.AwaitLeaderAsync() is null)
         {
             throw new HarnessException($"the cluster did not start: {NodeProcess.Ends(Group.Nodes)}");
         }
 
-        var watching = Watcher.RunAsync(_watching.Token);
+        _watcher = Watcher.RunAsync(_watching.Token);
+    }
+
+    /// <summary>Runs it to its end.</summary>
+    /// <param name="plan">The faults and their times.</param>
+    /// <param name="time">How long clients work at least, also when nothing is injected.</param>
+    /// <exception cref="HarnessException">The cluster did not even start.</exception>
+    public async Task RunAsync(IReadOnlyList<PlannedFault> plan, TimeSpan time)
+    {
+        await StartAsync();
         var world = Context.World;
         using var load = new Load(world, _asked.Load, new Random(_asked.Seed));
         using var subscribers = new Subscribers(world, new Random(_asked.Seed), pushes: Network is DoorNetwork);
@@ -220,11 +241,11 @@ internal sealed class ChaosRun : IAsyncDisposable
             await saving;
             if (Context.Stop.IsCancellationRequested)
             {
-                _unjudged.Add("it was interrupted, so its end was not looked at");
+                _unjudged.Add(Interrupted);
             }
             else
             {
-                await EndAsync(load, subscribers, world, backups);
+                await EndAsync(load, subscribers, backups);
             }
         }
         catch (HarnessException unable)
@@ -238,8 +259,17 @@ internal sealed class ChaosRun : IAsyncDisposable
         await load.EndAsync();
         await load.EndFeedsAsync();
         await subscribers.EndAsync();
+        await FinishAsync();
+    }
+
+    /// <summary>Records why something could not be checked, which makes the verdict unknown.</summary>
+    public void LeaveUnjudged(string why) => _unjudged.Add(why);
+
+    /// <summary>Writes the last record of the history.</summary>
+    public async Task FinishAsync()
+    {
         await _watching.CancelAsync();
-        await watching;
+        await _watcher;
         lock (_lock)
         {
             Journal.Add(
@@ -331,11 +361,9 @@ internal sealed class ChaosRun : IAsyncDisposable
         return environments;
     }
 
-    private async Task EndAsync(Load load, Subscribers subscribers, ClientWorld world, Backups backups)
+    private async Task EndAsync(Load load, Subscribers subscribers, Backups backups)
     {
-        Phase = "all is healed: waiting for everybody";
         await RecoverAsync();
-        await Task.Delay(_calm, CancellationToken.None);
         if (_asked.Mutant is null)
         {
             await backups.TakeAsync();
@@ -346,7 +374,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         Phase = "waiting for subscriptions";
         await subscribers.CatchUpAsync();
         await subscribers.LeaveBacklogAsync();
-        await new Ending(Context, load, world).RunAsync(doing => Phase = doing);
+        await new Ending(Context).RunAsync(load, doing => Phase = doing);
         Phase = "recovering the tables without a leader";
         await using (var rejoined = new CopyRecovery(Context, new Random(_asked.Seed)))
         {
@@ -359,8 +387,10 @@ internal sealed class ChaosRun : IAsyncDisposable
         await backups.RecoverAsync();
     }
 
-    private async Task RecoverAsync()
+    /// <summary>Waits until all nodes follow one leader, and lets the clients use the healed cluster.</summary>
+    public async Task RecoverAsync()
     {
+        Phase = "waiting for the nodes to recover";
         var recovered = await Until.IsAsync(
             _bound,
             async () =>
@@ -382,12 +412,16 @@ internal sealed class ChaosRun : IAsyncDisposable
                 )
             );
         }
+
+        await Task.Delay(_calm, CancellationToken.None);
     }
 
     private void Ended(NodeProcess node)
     {
         Network.Tell(node.Id, isThere: false);
-        if (Context.IsClaimed(node))
+
+        // A SIGTERM for the whole process group stops the nodes together with the run.
+        if (Context.IsClaimed(node) || (Context.Stop.IsCancellationRequested && node.ExitCode == 0))
         {
             return;
         }

@@ -11,38 +11,48 @@ namespace RaftCluster.Chaos.Runs;
 /// Runs the final checks after all faults are healed: the nodes converge, the rows match the responses to the clients
 /// and, once the nodes have stopped, their disks match.
 /// </summary>
-internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
+internal sealed class Ending(FaultContext context)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
     /// <summary>Runs the checks. Violations are reported to the context, or follow from the history.</summary>
     /// <exception cref="HarnessException">A node does not respond as expected.</exception>
-    public async Task RunAsync(Action<string> tell)
+    public async Task RunAsync(Load load, Action<string> tell)
     {
         tell("waiting for leases to end");
-        await AuditAsync();
+        await AuditAsync(load);
         if (load.HasIndexes)
         {
             tell("verifying indexes");
-            (await IndexedTable.VerifyAsync(world, _bound)).ForEach(context.Violate);
+            (await IndexedTable.VerifyAsync(context.World, _bound)).ForEach(context.Violate);
         }
 
         tell("comparing copies");
         await CopyAudit.RunAllAsync(context);
+        await CompareNodesAsync(load, tell);
+    }
+
+    /// <summary>Compares the nodes' states and the feeds of a load, stops the nodes, and compares their logs.</summary>
+    public async Task CompareNodesAsync(Load? load, Action<string> tell)
+    {
         tell("comparing nodes");
         if (await ConvergeAsync() is not { } agreed)
         {
             return;
         }
 
-        await FeedsAsync(agreed.Revision);
+        if (load is not null)
+        {
+            await FeedsAsync(load, agreed.Revision);
+        }
+
         tell("stopping nodes and reading their logs");
         await StopAsync(agreed.Applied);
     }
 
-    private async Task AuditAsync()
+    private async Task AuditAsync(Load load)
     {
-        using var auditor = new Auditor(world);
+        using var auditor = new Auditor(context.World);
         if (!await Until.IsAsync(_bound, async () => await auditor.CountAsync(LeaseClient.Prefix) == 0))
         {
             context.Violate(
@@ -80,7 +90,7 @@ internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
         return null;
     }
 
-    private async Task FeedsAsync(long revision)
+    private async Task FeedsAsync(Load load, long revision)
     {
         if (!await Until.IsAsync(_bound, () => Task.FromResult(load.Feeds.All(feed => feed.Next > revision))))
         {

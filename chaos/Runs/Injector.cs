@@ -57,7 +57,7 @@ internal sealed class Injector(FaultContext context)
             hasTurn = !planned.Fault.TakesLong || Interlocked.CompareExchange(ref _long, 1, 0) == 0;
             if (!hasTurn)
             {
-                running.Report.Skip("another one that takes long is in force");
+                running.Report.Skip("another long fault is active");
                 return;
             }
 

@@ -52,7 +52,7 @@ internal sealed class JudgedCommand(
         nodes.AcceptOnlyFromAmong("1", "3", "5");
         var time = Checked(
             "--time",
-            "How long faults are put in: 90s, 10m, 1h.",
+            "How long faults are injected: 90s, 10m, 1h.",
             "1m",
             static text => RunCommand.Time(text) is null ? "is no time from 10s to 24h" : null
         );

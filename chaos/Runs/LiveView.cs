@@ -36,7 +36,7 @@ internal static class LiveView
             {
                 await Task.WhenAny(over, Task.Delay(_slowPace, CancellationToken.None));
                 tally.Count();
-                console.WriteLine($"{Time(run)} {run.Phase}; leader {Leader(run)}; {tally}; in force: {Faults(run)}");
+                console.WriteLine($"{Time(run)} {run.Phase}; leader {Leader(run)}; {tally}; faults: {Faults(run)}");
             }
         }
 
@@ -47,7 +47,7 @@ internal static class LiveView
     {
         var table = new Table().Border(TableBorder.Rounded).AddColumns("what", "now").HideHeaders();
         table.AddRow("time", Markup.Escape($"{Time(run)}  {run.Phase}"));
-        table.AddRow("faults in force", Markup.Escape(Faults(run)));
+        table.AddRow("active faults", Markup.Escape(Faults(run)));
         table.AddRow("leader", Markup.Escape(Leader(run)));
         foreach (var (node, view) in run.Watcher.Views)
         {
@@ -124,7 +124,7 @@ internal static class LiveView
         public override string ToString() =>
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"{_rate}/s; {_ok} ok, {_failed} failed, {_unknown} unknown; longest gap of writes {_gap / 1e6:0.00} s"
+                $"{_rate}/s; {_ok} ok, {_failed} failed, {_unknown} unknown; longest write gap {_gap / 1e6:0.00} s"
             );
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.Network;
 using Spectre.Console;
@@ -16,49 +17,8 @@ internal static partial class RunCommand
     /// <summary>Makes <c>run</c>.</summary>
     public static Command Create()
     {
-        var nodes = new Option<int>("--nodes")
-        {
-            Description = "How many nodes: 3, 5 or 7.",
-            DefaultValueFactory = _ => 3,
-        };
-        nodes.AcceptOnlyFromAmong("3", "5", "7");
-        var time = new Option<TimeSpan>("--time")
-        {
-            Description = "How long faults are put in: 90s, 10m, 1h.",
-            DefaultValueFactory = _ => TimeSpan.FromMinutes(2),
-            CustomParser = result =>
-            {
-                if (Time(result.Tokens[0].Value) is { } time)
-                {
-                    return time;
-                }
-
-                result.AddError($"--time '{result.Tokens[0].Value}' is no time from 10s to 24h.");
-                return default;
-            },
-        };
-        var seed = new Option<int>("--seed")
-        {
-            Description = "Decides everything that is left to chance.",
-            DefaultValueFactory = _ => 1,
-        };
-        var faults = new Option<string>("--faults")
-        {
-            Description = "Names with commas between (see 'list'), all, or none.",
-            DefaultValueFactory = _ => "all",
-        };
-        faults.Validators.Add(result =>
-        {
-            FaultList.Parse(result.GetValueOrDefault<string>()!, out var unknown);
-            if (unknown is not null)
-            {
-                result.AddError($"'{unknown}' is no fault; 'list' shows them all.");
-            }
-        });
-        var scenario = new Option<string?>("--scenario")
-        {
-            Description = "A file that says what happens when, instead of the seed.",
-        };
+        var common = new CommonOptions("all");
+        var time = CommonOptions.Time("--time", "How long faults are injected: 90s, 10m, 1h.", TimeSpan.FromMinutes(2));
         var load = new Option<int>("--load")
         {
             Description = "How many times as many clients as usual, 1 to 16.",
@@ -75,7 +35,7 @@ internal static partial class RunCommand
         {
             Description =
                 "Kill all nodes, and cut all power, many times as often as by turns: "
-                + "about half of the faults that are put in.",
+                + "about half of the faults that are injected.",
         };
         var placed = new Option<bool>("--placed")
         {
@@ -98,30 +58,19 @@ internal static partial class RunCommand
         };
         network.AcceptOnlyFromAmong(Proxies, Namespaces);
         var links = Distance.Option();
-        var folder = new Option<string?>("--folder")
-        {
-            Description = "A new folder for history, logs and report; by default one in the system's folder for such.",
-        };
-        var program = new Option<string?>("--program")
-        {
-            Description = "The node's program, when it is not this working copy's.",
-        };
         var mutant = new Option<string?>("--mutant")
         {
             Description = "What a node that was built for chaos does wrong on purpose; see 'mutants'.",
+            Hidden = Installation.IsPackaged,
         };
         var command = new Command(
             "run",
-            "Starts nodes, breaks them while clients work, and judges what the clients saw.\n\n"
-                + "Exit codes: 0 ok, 1 violated, 2 usage, 3 this machine has not the --network, 4 unknown, "
+            "Starts a cluster, injects faults under its own workloads, and checks their history.\n\n"
+                + "Exit codes: 0 ok, 1 violated, 2 usage, 3 --network is not available, 4 unknown, "
                 + "130 interrupted and nothing wrong until then."
         )
         {
-            nodes,
             time,
-            seed,
-            faults,
-            scenario,
             load,
             cycles,
             placed,
@@ -129,20 +78,14 @@ internal static partial class RunCommand
             slow,
             network,
             links,
-            folder,
-            program,
             mutant,
         };
+        common.AddTo(command);
         command.SetAction(
             (parsed, stop) =>
             {
-                var options = new RunOptions
+                var options = common.Read(parsed, parsed.GetValue(time)) with
                 {
-                    Nodes = parsed.GetValue(nodes),
-                    Time = parsed.GetValue(time),
-                    Seed = parsed.GetValue(seed),
-                    Faults = parsed.GetRequiredValue(faults),
-                    Scenario = parsed.GetValue(scenario),
                     Load = parsed.GetValue(load),
                     Cycles = parsed.GetValue(cycles),
                     Placed = parsed.GetValue(placed),
@@ -150,11 +93,9 @@ internal static partial class RunCommand
                     Slow = parsed.GetValue(slow),
                     Network = parsed.GetValue(network) == Namespaces ? NetworkKind.Namespaces : NetworkKind.Proxies,
                     Links = parsed.GetRequiredValue(links),
-                    Folder = Path.GetFullPath(parsed.GetValue(folder) ?? NewFolder()),
-                    Program = parsed.GetValue(program),
                     Mutant = parsed.GetValue(mutant),
                 };
-                return StartAsync(options, stop);
+                return StartAsync(options, FaultList.All, stop);
             }
         );
         return command;
@@ -166,7 +107,7 @@ internal static partial class RunCommand
         var folder = new Argument<string>("folder") { Description = "A run's folder." };
         var command = new Command(
             "check",
-            "Judges a history again, without a cluster, and writes its report anew. Exit codes as of 'run'."
+            "Checks the history of a run again, and rewrites its report. It exits as the run did."
         )
         {
             folder,
@@ -178,22 +119,25 @@ internal static partial class RunCommand
     /// <summary>Makes <c>list</c>.</summary>
     public static Command CreateList()
     {
-        var command = new Command("list", "Shows all faults, and whether they can be put in here.");
+        var command = new Command("list", "Shows all faults, and whether they can be injected here.");
         command.SetAction(
             async (_, _) =>
             {
                 var machine = await Machine.ProbeAsync();
-                var table = new Table().Border(TableBorder.Rounded).AddColumns("fault", "what it does", "here");
+                var table = new Table()
+                    .Border(TableBorder.Rounded)
+                    .AddColumns("fault", "what it does", "commands", "here");
                 foreach (var fault in FaultList.All)
                 {
                     table.AddRow(
                         fault.Name,
                         Markup.Escape(fault.What),
+                        TestCommand.Faults.Contains(fault) ? "test, run" : "run",
                         WhyNot(fault, machine) is { } whyNot ? $"[yellow]no[/]: {Markup.Escape(whyNot)}" : "yes"
                     );
                 }
 
-                AnsiConsole.Write(table);
+                Terminal.Open().Write(table);
                 return Verdicts.Ok;
             }
         );
@@ -224,50 +168,58 @@ internal static partial class RunCommand
     private static string? WhyNot(Fault fault, Machine machine) =>
         fault.WhyNot(machine) ?? (fault.WhyNotIn(NetworkKind.Proxies) is null ? null : machine.WhyNoNamespaces);
 
-    private static async Task<int> StartAsync(RunOptions options, CancellationToken stop)
+    /// <summary>Checks the folder, the faults and the scenario of a command line, and then starts its run.</summary>
+    /// <param name="options">The options.</param>
+    /// <param name="offered">The faults that the command can inject.</param>
+    /// <param name="stop">Interrupts the run.</param>
+    public static async Task<int> StartAsync(RunOptions options, IReadOnlyList<Fault> offered, CancellationToken stop)
     {
-        if (Directory.Exists(options.Folder) && Directory.EnumerateFileSystemEntries(options.Folder).Any())
-        {
-            await Console.Error.WriteLineAsync($"--folder {options.Folder} is not empty: a run takes a new one");
-            return Verdicts.Usage;
-        }
-
-        if (options.Scenario is not { } file)
-        {
-            return await RunSuite.RunAsync(options, scenario: null, FaultList.Parse(options.Faults, out _), stop);
-        }
-
+        IReadOnlyList<PlannedFault>? planned = null;
+        IReadOnlyList<Fault> faults;
+        var option = "--faults";
         try
         {
-            var scenario = Scenario.Read(file);
-            var planned = scenario.Plan();
-            return await RunSuite.RunAsync(
-                options with
+            string? unknown = null;
+            faults = options.Faults == "all" ? offered : FaultList.Parse(options.Faults, out unknown);
+            if (unknown is not null)
+            {
+                throw new HarnessException($"'{unknown}' is no fault; 'list' shows them all");
+            }
+
+            if (options.Scenario is { } file)
+            {
+                option = $"--scenario {file}";
+                var scenario = Scenario.Read(file);
+                planned = scenario.Plan();
+                faults = [.. planned.Select(each => each.Fault).Distinct()];
+                options = options with
                 {
                     Nodes = scenario.Nodes ?? options.Nodes,
-                    Time = planned.Max(each => each.At + each.Hold),
-                },
-                planned,
-                [.. planned.Select(each => each.Fault).Distinct()],
-                stop
-            );
+                    Time = options.Application is null ? planned.Max(each => each.At + each.Hold) : options.Time,
+                };
+            }
+
+            if (faults.Except(offered).FirstOrDefault() is { } unfit)
+            {
+                throw new HarnessException($"only 'run' injects {unfit.Name}; 'list' shows the faults of 'test'");
+            }
+
+            option = $"--folder {options.Folder}";
+            if (Directory.CreateDirectory(options.Folder).EnumerateFileSystemInfos().Any())
+            {
+                throw new HarnessException("it is not empty, and a run takes a new one");
+            }
         }
-        catch (Exception wrong) when (wrong is HarnessException or IOException)
+        catch (Exception wrong)
+            when (wrong is HarnessException or IOException or UnauthorizedAccessException or ArgumentException)
         {
-            await Console.Error.WriteLineAsync($"--scenario {file}: {wrong.Message}");
+            await Console.Error.WriteLineAsync($"{option}: {wrong.Message}");
             return Verdicts.Usage;
         }
+
+        return await RunSuite.RunAsync(options, planned, faults, stop);
     }
 
-    private static string NewFolder() =>
-        Path.Combine(
-            Path.GetTempPath(),
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"raftcluster-chaos-{DateTime.UtcNow:yyyyMMdd-HHmmss}-{Environment.ProcessId}"
-            )
-        );
-
-    [GeneratedRegex(@"^(\d+(?:\.\d+)?)([smh])$")]
+    [GeneratedRegex(@"^(\d{1,6}(?:\.\d+)?)([smh])$")]
     private static partial Regex TimeForm();
 }

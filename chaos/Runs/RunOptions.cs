@@ -55,22 +55,29 @@ internal sealed record RunOptions
     /// <summary>Further options of every node.</summary>
     public IReadOnlyList<string> NodeOptions { get; init; } = [];
 
+    /// <summary>The user's command, which replaces the workloads; null for <c>run</c>.</summary>
+    public IReadOnlyList<string>? Application { get; init; }
+
     /// <summary>The command line that repeats it.</summary>
     public string Command =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"dotnet run -c Release --project chaos -- run --nodes {Nodes} --time {Time.TotalSeconds:0}s --seed {Seed} "
+            $"{Installation.Command} {(Application is null ? "run --time" : "test --timeout")} "
+                + $"{Math.Max(10, Time.TotalSeconds):0}s --nodes {Nodes} --seed {Seed} "
                 + $"{(Placed ? "--placed " : "")}{(Indexes ? "--indexes " : "")}{(Slow ? "--slow " : "")}"
-                + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}"
+                + $"{Installation.Quote(Scenario is null ? "--faults" : "--scenario", Scenario ?? Faults)}"
                 + $"{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}"
                 + $"{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}"
                 + $"{(Links == Distance.Near ? "" : $" --links {Links}")}"
                 + $"{(Mutant is null ? "" : $" --mutant {Mutant}")}{ProgramArgument(Program)}"
-        );
+        ) + (Application is null ? "" : $" {Installation.Quote([.. NodeArguments, "--", .. Application])}");
+
+    private IEnumerable<string> NodeArguments =>
+        NodeOptions.SelectMany(option => new[] { "--node-option", option[2..] });
 
     /// <summary>The option <c>--program</c> for a shell, with a space before it; empty for null.</summary>
     public static string ProgramArgument(string? program) =>
-        program is null ? "" : $" --program '{program.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+        program is null ? "" : $" --program {Installation.Quote(program)}";
 }
 
 /// <summary>A fault and the time at which it is scheduled.</summary>

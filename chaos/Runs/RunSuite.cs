@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
@@ -22,9 +23,16 @@ internal static class RunSuite
     )
     {
         var console = Terminal.Open();
+
+        // A table that is redrawn in place would overwrite the command's output.
+        console.Profile.Capabilities.Interactive &= options.Application is null;
         try
         {
-            var machine = await Machine.ProbeAsync(Path.Combine(options.Folder, "probe"));
+            var machine = await Machine.ProbeAsync(
+                Path.Combine(options.Folder, "probe"),
+                disks: asked.Any(fault => fault.NeedsDisks),
+                namespaces: options.Network == NetworkKind.Namespaces
+            );
             if (options.Network == NetworkKind.Namespaces && machine.WhyNoNamespaces is { } whyNot)
             {
                 console.MarkupLineInterpolated($"[yellow]skipped[/]: --network namespaces: {whyNot}");
@@ -36,7 +44,12 @@ internal static class RunSuite
                 ? Verdicts.Interrupted
                 : judged.ExitCode;
         }
-        catch (HarnessException unable)
+        catch (HarnessException wrong) when (wrong.IsUsage)
+        {
+            await Console.Error.WriteLineAsync(wrong.Message);
+            return Verdicts.Usage;
+        }
+        catch (Exception unable) when (unable is HarnessException or IOException or UnauthorizedAccessException)
         {
             console.MarkupLineInterpolated($"[red]unknown[/]: {unable.Message}");
             return Verdicts.Unknown;
@@ -80,19 +93,26 @@ internal static class RunSuite
         var plan =
             scenario?.Where(planned => faults.Contains(planned.Fault)).ToList()
             ?? Schedule.Of(faults, options.Time, new Random(options.Seed), options.Cycles);
-        await using (var run = await ChaosRun.CreateAsync(options, record, faults, program, stop))
+        using var application = options.Application is null ? null : new ApplicationRun(options, stop);
+        await using (
+            var run = await ChaosRun.CreateAsync(options, record, faults, program, application?.FaultsEnd ?? stop)
+        )
         {
             console.WriteLine(
-                $"to look on: {string.Join(' ', run.Group.Nodes.Select(node => $"{node.Http}ui"))}; "
+                $"consoles: {string.Join(' ', run.Group.Nodes.Select(node => $"{node.Http}ui"))}; "
                     + $"for Prometheus: {Path.Combine(options.Folder, Onlookers.TargetsName)}"
             );
-            await LiveView.ShowAsync(console, run, run.RunAsync(plan, options.Time));
+            await LiveView.ShowAsync(
+                console,
+                run,
+                application?.RunAsync(run, plan) ?? run.RunAsync(plan, options.Time)
+            );
         }
 
         return Conclude(console, options.Folder);
     }
 
-    /// <summary>Why a fault can't be put into a run; null when it can.</summary>
+    /// <summary>Why a fault can't be injected into a run; null when it can.</summary>
     public static string? WhyNot(Fault fault, Machine machine, RunOptions options) =>
         fault.WhyNot(machine)
         ?? fault.WhyNotIn(options.Network)
@@ -108,7 +128,7 @@ internal static class RunSuite
         {
             return Conclude(console, folder).ExitCode;
         }
-        catch (Exception unable) when (unable is HarnessException or IOException)
+        catch (Exception unable) when (unable is HarnessException or IOException or UnauthorizedAccessException)
         {
             console.MarkupLineInterpolated($"[red]unknown[/]: {unable.Message}");
             return Verdicts.Unknown;
@@ -125,19 +145,19 @@ internal static class RunSuite
         console.Write(
             Markup.FromInterpolated($"verdict: [{(judged.Verdict == "ok" ? "green" : "red")}]{judged.Verdict}[/]")
         );
-        console.WriteLine(report.InOneLine);
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("figure", "here", "target", "");
-        foreach (var figure in report.Figures)
+        console.WriteLine($". {report.Headline}");
+        console.WriteLine(report.Totals);
+        foreach (var part in new[] { report.Checks, report.Figures }.Where(part => part.Rows.Count > 0))
         {
-            table.AddRow(
-                Markup.Escape(figure.Name),
-                Markup.Escape(figure.Reached),
-                Markup.Escape(figure.Target),
-                RunReport.Mark(figure)
-            );
+            var table = new Table().Border(TableBorder.Rounded).AddColumns(part.Columns);
+            foreach (var row in part.Rows)
+            {
+                table.AddRow(Array.ConvertAll(row, Markup.Escape));
+            }
+
+            console.Write(table);
         }
 
-        console.Write(table);
         foreach (var violation in judged.Violations.Take(5))
         {
             console.WriteLine($"  {violation}");
@@ -154,12 +174,12 @@ internal static class RunSuite
 
         foreach (var unjudged in judged.Unjudged)
         {
-            console.WriteLine($"  could not be judged: {unjudged}");
+            console.WriteLine($"  inconclusive: {unjudged}");
         }
 
         if (history.Run!.Skipped.Count > 0)
         {
-            console.WriteLine($"  skipped here, and so not tried: {string.Join(", ", history.Run.Skipped.Keys)}");
+            console.WriteLine($"  could not be injected: {string.Join(", ", history.Run.Skipped.Keys)}");
         }
 
         if (history.Run.Indexes == true && history.Operations.Count > 0 && !history.Of(Workload.Indexed).Any())
@@ -167,12 +187,15 @@ internal static class RunSuite
             console.WriteLine("  skipped, because the nodes have no indexes: --indexes");
         }
 
+        // The console would break these lines, which people copy.
         if (judged.Verdict != "ok")
         {
-            console.WriteLine($"  again: {history.Run.Command}");
+            console.Profile.Out.Writer.WriteLine($"  to repeat: {history.Run.Command}");
         }
 
-        console.WriteLine($"  report: {Path.Combine(folder, RunReport.PageName)}, {RunReport.SummaryName} beside it");
+        console.Profile.Out.Writer.WriteLine(
+            $"  report: {Path.Combine(folder, RunReport.PageName)}, {RunReport.SummaryName} beside it"
+        );
         return judged;
     }
 
@@ -186,8 +209,7 @@ internal static class RunSuite
         console.WriteLine(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"{options.Nodes} nodes, {options.Time.TotalSeconds:0} s, seed {options.Seed}, "
-                    + $"{faults.Count} kinds of faults; {options.Folder}"
+                $"{options.Nodes} nodes, seed {options.Seed}, " + $"{faults.Count} kinds of faults; {options.Folder}"
             )
         );
         foreach (var same in skipped.GroupBy(each => each.Value))

@@ -7,6 +7,8 @@ namespace RaftCluster.Chaos.Runs;
 /// <summary>A scenario file, which lists the faults to inject and their times.</summary>
 internal sealed record Scenario
 {
+    private const double Day = TimeSpan.SecondsPerDay;
+
     /// <summary>How many nodes; null for what the command line says.</summary>
     public int? Nodes { get; init; }
 
@@ -22,11 +24,14 @@ internal sealed record Scenario
     {
         try
         {
-            return
-                JsonSerializer.Deserialize(File.ReadAllText(file), ScenarioJson.Default.Scenario)
-                    is { Steps.Count: > 0 } scenario
-                ? scenario
-                : throw new HarnessException("it has no steps");
+            return JsonSerializer.Deserialize(File.ReadAllText(file), ScenarioJson.Default.Scenario) switch
+            {
+                null or { Steps.Count: 0 } => throw new HarnessException("it has no steps"),
+                { Nodes: < 1 or > 9 } => throw new HarnessException("'nodes' must be 1 to 9"),
+                var scenario when scenario.Steps.All(step => step is { At: >= 0 and <= Day, For: >= 0 and <= Day }) =>
+                    scenario,
+                _ => throw new HarnessException($"'at' and 'for' of each step must be 0 to {Day} seconds"),
+            };
         }
         catch (JsonException malformed)
         {

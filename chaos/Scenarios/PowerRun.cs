@@ -112,7 +112,7 @@ internal sealed class PowerRun
         {
             OwnDisks = true,
             Options = plan.Snapshot is null ? [] : Straggler.Options,
-            EnvironmentOf = preload is null ? null : _ => new Dictionary<string, string> { ["LD_PRELOAD"] = preload },
+            EnvironmentOf = preload is null ? null : _ => Shim.EnvironmentOf(preload),
         };
         await using var group = await NodeGroup.CreateAsync(program, folder, MemberAddress.Make(options.Nodes), setup);
         var run = new PowerRun(options, plan, chance, program, number, folder, group, tell, stop);

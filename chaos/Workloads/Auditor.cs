@@ -43,6 +43,16 @@ internal sealed class Auditor(ClientWorld world) : IDisposable
         }
     }
 
+    /// <summary>Reads the ledger of another table than <c>kv</c>, through every node.</summary>
+    public Task ReadLedgerAsync(string path) =>
+        Task.WhenAll(_connections.Select((_, node) => ListAsync(node, Workload.Ledger, LedgerClient.Prefix, path)));
+
+    /// <summary>Whether any node has a row.</summary>
+    public async Task<bool> ExistsAsync(string target) =>
+        (await Task.WhenAll(_connections.Select((_, node) => GetAsync(node, target)))).Any(answer =>
+            answer.Status == 200
+        );
+
     /// <inheritdoc/>
     public void Dispose() => _connections.ForEach(connection => connection.Dispose());
 
@@ -73,10 +83,10 @@ internal sealed class Auditor(ClientWorld world) : IDisposable
         );
     }
 
-    private async Task ListAsync(int node, string workload, string prefix)
+    private async Task ListAsync(int node, string workload, string prefix, string path = "/v1/kv")
     {
         var begin = world.Journal.Now;
-        var (rows, revision) = await Pages.ReadAsync(target => GetAsync(node, target), prefix);
+        var (rows, revision) = await Pages.ReadAsync(target => GetAsync(node, target), prefix, path);
         Add(node, workload, OperationKind.List, prefix, begin, revision, operation => operation with { Rows = rows });
     }
 

@@ -206,14 +206,21 @@ internal abstract class Client : IDisposable
         );
 
     /// <summary>Puts one row, or deletes it when there is no value.</summary>
-    protected async Task<(Operation Done, HttpAnswer? Answer)> WriteAsync(
+    protected Task<(Operation Done, HttpAnswer? Answer)> WriteAsync(
+        Operation asked,
+        params IEnumerable<(string Name, string Value)> headers
+    ) => WriteAtAsync($"/v1/kv/{asked.Key}", asked, headers);
+
+    /// <summary>Puts or deletes one row, wherever it is.</summary>
+    protected async Task<(Operation Done, HttpAnswer? Answer)> WriteAtAsync(
+        string target,
         Operation asked,
         params IEnumerable<(string Name, string Value)> headers
     ) =>
         await DoAsync(
             asked,
             asked.Value is null ? "DELETE" : "PUT",
-            $"/v1/kv/{asked.Key}",
+            target,
             asked.Value,
             (answer, question) =>
                 answer.Status switch

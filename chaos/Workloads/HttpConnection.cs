@@ -16,6 +16,9 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
     /// <summary>Far above any requested timeout, so a request that takes this long has hung.</summary>
     public static readonly TimeSpan Hang = TimeSpan.FromSeconds(30);
 
+    /// <summary>The bearer token for all requests of a run whose nodes require one.</summary>
+    public static readonly AsyncLocal<string?> Token = new();
+
     private readonly TimeSpan _timeLimit = timeLimit ?? Hang;
 
     private const int MostHeaderBytes = 64 << 10;
@@ -80,6 +83,11 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
     {
         var content = Encoding.UTF8.GetBytes(body ?? "");
         var head = new StringBuilder($"{method} {target} HTTP/1.1\r\nHost: {url.Authority}\r\n");
+        if (Token.Value is { } token)
+        {
+            headers = [.. headers, ("Authorization", $"Bearer {token}")];
+        }
+
         foreach (var (name, value) in headers)
         {
             head.Append(name).Append(": ").Append(value).Append("\r\n");

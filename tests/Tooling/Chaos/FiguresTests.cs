@@ -37,8 +37,8 @@ public sealed class FiguresTests
         Assert.Equal(("40 %", true), Figure(figures, "of them overlapping"));
         Assert.Equal(("2", false), Figure(figures, "all nodes killed at once"));
         Assert.Equal(("1", false), Figure(figures, "all power cut at once"));
-        Assert.Equal(("7", false), Figure(figures, "bits turned and noticed (of 9 turned)"));
-        Assert.Equal(("0", true), Figure(figures, "bits served wrongly"));
+        Assert.Equal(("7", false), Figure(figures, "bit flips detected (of 9)"));
+        Assert.Equal(("0", true), Figure(figures, "corrupt reads"));
     }
 
     [Fact]

@@ -57,7 +57,7 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Report_names_skipped_parts() =>
         Assert.Contains(
-            "power-all: it takes root",
+            "| power-all | it takes root |",
             Save(Ops.Write("register/a", "1", 0, 1, revision: 1)),
             StringComparison.Ordinal
         );
@@ -65,13 +65,54 @@ public sealed class ReportTests : IDisposable
     [Theory]
     [InlineData(1, false)]
     [InlineData(30, true)]
-    public void Only_a_long_run_has_targets_for_its_numbers_of_faults(int minutes, bool hasTargets)
+    public void Only_a_long_run_has_targets(int minutes, bool hasTargets)
     {
         var end = minutes * TimeSpan.MicrosecondsPerMinute;
 
         var summary = Save(Ops.Write("register/a", "1", end, end + 1, revision: 1));
 
         Assert.Equal(hasTargets, summary.Contains("| at least 100 | not reached", StringComparison.Ordinal));
+        Assert.Equal(hasTargets, summary.Contains("Target", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(0, "1", "# ok\n\nThe command passed. The cluster kept", 0)]
+    [InlineData(1, "1", "# command failed\n\nThe command failed with exit code 1. The cluster kept", 5)]
+    [InlineData(null, "1", "# command failed\n\nThe command was killed at its --timeout.", 5)]
+    [InlineData(0, null, "# violated\n\nThe command passed. The cluster broke", 1)]
+    [InlineData(1, null, "# violated\n\nThe command failed with exit code 1. The cluster broke", 1)]
+    public void Verdict_tells_a_failed_command_from_a_broken_guarantee(int? code, string? read, string start, int exit)
+    {
+        HistoryRecord[] records =
+        [
+            Ops.Write("register/a", "1", 1, 2, revision: 1),
+            Ops.Read("register/a", read, 3, 4, revision: 1, row: 1),
+            new CommandRecord
+            {
+                Begin = 0,
+                End = 9,
+                ExitCode = code,
+            },
+        ];
+
+        Assert.StartsWith(start, Save(records), StringComparison.Ordinal);
+        Assert.Equal(exit, Judgement.Of(new RunHistory([.. records, new EndRecord { At = 10 }])).ExitCode);
+    }
+
+    [Fact]
+    public void Plot_of_latency_merges_equal_requests_and_keeps_an_outlier()
+    {
+        Save([
+            .. Enumerable.Range(0, 100).Select(at => Ops.Write($"register/{at}", "1", at, at + 900)),
+            Ops.Write("register/slow", "1", 50, 4_000_050) with
+            {
+                Outcome = Outcome.Unknown,
+            },
+        ]);
+
+        var page = File.ReadAllText(Path.Combine(_folder, RunReport.PageName));
+
+        Assert.Contains("\"latencies\":[[0,900,0],[50,4000000,2]]", page, StringComparison.Ordinal);
     }
 
     [Fact]
