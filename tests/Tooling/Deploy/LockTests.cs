@@ -19,15 +19,16 @@ public sealed class LockTests
     public void Platform_lock_file_has_the_package_versions_of_the_ordinary_one(string platform)
     {
         var project = Path.GetFileNameWithoutExtension(platform)["RaftCluster.".Length..];
+        var folder = project == "Chaos" ? "chaos" : $"src/{project}";
         var there = Packages(platform);
         var rid = platform.Split('/')[^2];
         var way = rid.StartsWith("linux", StringComparison.Ordinal) ? "PublishAot" : "PublishSingleFile";
-        foreach (var (name, version) in Packages($"src/{project}/packages.lock.json"))
+        foreach (var (name, version) in Packages($"{folder}/packages.lock.json"))
         {
             Assert.True(
                 there.TryGetValue(name, out var found) && found == version,
-                $"{platform} has {name} {found ?? "not at all"}, and src/{project} has {version}: "
-                    + $"dotnet restore src/{project} -p:RuntimeIdentifier={rid} -p:{way}=true --force-evaluate"
+                $"{platform} has {name} {found ?? "not at all"}, and {folder} has {version}: "
+                    + $"dotnet restore {folder} -p:RuntimeIdentifier={rid} -p:{way}=true --force-evaluate"
             );
         }
     }
