@@ -44,7 +44,9 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
         {
             null => "the values stay hidden in the rows, and are erased if this column alone is added again",
             _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
-            _ when isNew && !FormerColumn.StartsEmpty(before!, name) =>
+            _ when before is not null
+                    && At(revision)?.Definition.Find(name) is { } column
+                    && FormerColumn.Returns(before, column) =>
                 "a definition had only omitted this column, so the rows show their values again",
             _ => null,
         };

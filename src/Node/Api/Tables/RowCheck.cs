@@ -53,7 +53,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     public static Problem Outdated { get; } =
         new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
 
-    /// <summary>Whether a hidden value that the change would show is erased. If not, it rejects the change.</summary>
+    /// <summary>
+    /// Whether a hidden value that the change would show is erased, unless its column was only omitted. Any other such
+    /// value rejects the change.
+    /// </summary>
     public bool MayErase { get; init; }
 
     /// <summary>The columns in which rows had values to erase.</summary>
@@ -291,13 +294,15 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                 return new Problem(ProblemCode.TableConflict, $"{path} {detail}; the row '{key}' does not fit", path);
             }
 
-            if (value is not null && ColumnCheck.Erases(value) && Erased.Add(check.After.Name) && !MayErase)
+            var name = check.After.Name;
+            var isFirstErasure = value is not null && ColumnCheck.Erases(value) && Erased.Add(name);
+            if (isFirstErasure && (!MayErase || table.Definition.FindFormer(name) is { IsOmitted: true }))
             {
                 return new Problem(
                     ProblemCode.TableConflict,
-                    $"rows have hidden values of a former column {check.After.Name}, which the wider column would "
-                        + "show: widen it with 'raftctl table add-column', which erases them",
-                    check.After.Name
+                    $"rows have hidden values of a former column {name}, which the wider column would show: "
+                        + "drop any index on it, and widen it with 'raftctl table add-column'",
+                    name
                 );
             }
 

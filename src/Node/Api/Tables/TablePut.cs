@@ -238,7 +238,9 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             // The entries of a widened index stay right only if no hidden null appears.
             var widens = IndexChecks.CheckDefinition(rows, table, stored, widens: false) is not null;
             var suspected = widens ? ValueKinds.Nulls : ValueKinds.None;
-            checks.AddRange([.. DefinitionChange.Exposures(existing.Definition, definition, suspected, checks)]);
+            checks.AddRange([
+                .. DefinitionChange.Exposures(existing.Definition, definition, suspected, restores: !Ensures, checks),
+            ]);
             further = widens ? [.. further, new Operation.WidenIndexes(table)] : further;
         }
 

@@ -27,6 +27,9 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     /// </summary>
     public bool StartsEmpty { get; init; }
 
+    /// <summary>Whether leftovers that fit the changed column return, because theirs was only omitted.</summary>
+    public bool Restores { get; init; }
+
     /// <summary>Whether the column stays as it is, and its numbers must only be within the limits of a sum.</summary>
     public bool OnlyLimitsSum { get; init; }
 
@@ -49,6 +52,11 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
         if (OnlyLimitsSum)
         {
             return FitsSum(stored.Span);
+        }
+
+        if (Restores && !stored.IsEmpty && Before?.Shows(stored.Span) == false && After.Shows(stored.Span))
+        {
+            return true;
         }
 
         var showsNoStoredValue = stored.IsEmpty || StartsEmpty || Before?.Shows(stored.Span) == false;

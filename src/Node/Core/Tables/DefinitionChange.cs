@@ -113,7 +113,8 @@ internal static class DefinitionChange
             var column = specified with { ValueInOlderRows = earlier is null ? null : specified.Type.Convert(earlier) };
             if (WhyRowsMayNotFit(old, column) is { } doubt)
             {
-                checks.Add(new ColumnCheck(old, column, new ValidationError(path, doubt)));
+                var restores = FormerColumn.Returns(before, column);
+                checks.Add(new ColumnCheck(old, column, new ValidationError(path, doubt)) { Restores = restores });
             }
 
             columns.Add(column);
@@ -140,15 +141,18 @@ internal static class DefinitionChange
 
     /// <summary>Further checks, for the widened columns that would start to show a former column's values.</summary>
     /// <param name="suspected">The kinds of values to look for even without a record of them.</param>
+    /// <param name="restores">Whether the values of a column that was only omitted may return.</param>
     public static IEnumerable<ColumnCheck> Exposures(
         TableDefinition before,
         TableDefinition after,
         ValueKinds suspected,
+        bool restores,
         List<ColumnCheck> checks
     ) =>
         from column in after.IsFree ? [] : after.Columns
         let old = before.Find(column.Name)
-        let left = suspected | (before.FindFormer(column.Name)?.Values ?? ValueKinds.None)
+        let former = restores && FormerColumn.Returns(before, column) ? null : before.FindFormer(column.Name)
+        let left = suspected | (former?.Values ?? ValueKinds.None)
         where old is not null && (left & old.Hidden & column.Shown) != ValueKinds.None
         where !checks.Exists(check => check.After.Name == column.Name)
         select new ColumnCheck(old, column, Error: null);

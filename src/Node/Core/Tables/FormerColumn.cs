@@ -39,4 +39,9 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
     /// </summary>
     public static bool StartsEmpty(TableDefinition before, string column) =>
         before.Find(column) is null && before.FindFormer(column) is not { IsOmitted: true };
+
+    /// <summary>Whether a new or changed column starts to show the values of one that was only omitted.</summary>
+    public static bool Returns(TableDefinition before, Column column) =>
+        before.FindFormer(column.Name) is { IsOmitted: true } former
+        && (former.Values & (before.Find(column.Name)?.Hidden ?? ValueKinds.All) & column.Shown) != ValueKinds.None;
 }

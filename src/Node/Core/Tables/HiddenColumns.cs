@@ -39,6 +39,15 @@ internal static class HiddenColumns
             yield return $"the table no longer has {string.Join(", ", dropped)}, and rejects rows with such a column";
         }
 
+        foreach (
+            var column in after.Columns.Where(each =>
+                before.Find(each.Name) is not null && FormerColumn.Returns(before, each)
+            )
+        )
+        {
+            yield return $"rows show their values of {column.Name} again, if they have any from before it was omitted";
+        }
+
         var returning = FindStored(rows, table, Missing(after, before));
         if (returning.Count > 0)
         {

@@ -25,6 +25,21 @@ public sealed class FormerColumnTests
         Assert.Equal("true", await ShownAsync(node));
     }
 
+    [Theory, InlineData(Anything), InlineData(""" "type":"boolean" """)]
+    public async Task Omitted_values_outlast_a_deployment_that_reuses_their_name(string column)
+    {
+        await using var node = await StartAsync("eu");
+        await DefineAsync(node, column);
+        await node.SetAsync("a", """{"x":true}""");
+        await DefineAsync(node, null);
+        await node.WriteAsync("PUT", X, """{"type":"number","default":0}""");
+
+        var back = await node.SendAsync("PUT", X, $"{{{column}}}");
+
+        Assert.Equal("true", await ShownAsync(node));
+        Assert.Contains("omitted", back["Warning"], StringComparison.Ordinal);
+    }
+
     [Theory, InlineData(true), InlineData(false)]
     public async Task Dropped_or_unrecorded_column_is_erased_with_a_warning(bool isDropped)
     {
