@@ -137,7 +137,8 @@ internal sealed record ImportLine(
     IReadOnlyList<string>? Formats = null,
     bool? More = null,
     long? Expiring = null,
-    long? Expired = null
+    long? Expired = null,
+    long? Repeated = null
 );
 
 /// <summary>The progress of an import from a running etcd. Its state is <c>copying</c> or <c>equal</c>.</summary>

@@ -36,6 +36,9 @@ public sealed class CsvTests : IAsyncLifetime
         "--key name --prefix a --to x",
         "x,\r\nb={\"name\":\"a,\\r\\nb\",\"people\":null}"
     )]
+    [InlineData("Sorted by,Key\nkey;name;people\n1;Oslo;7,5\n", "", Oslo)]
+    [InlineData(",key,name,people\n0,1,Oslo,7.5\n", "", Oslo)]
+    [InlineData(":name:name:people\n1:x:Oslo:7.5\n", "--key #1 --skip-column #2 --separator :", Oslo)]
     public async Task File_as_people_save_it_gives_its_rows(string csv, string options, string rows)
     {
         await RunAsync($"table create t {Towns}");
@@ -47,16 +50,19 @@ public sealed class CsvTests : IAsyncLifetime
 
     [Theory]
     [InlineData("Title\nkey,name,people\n1,\"a\nb\",1\n\n2,b,many\n", "'2' on line 6", "people has 'many'")]
-    [InlineData("key;name;people\n1;a;7,5\n", "line 2", "--decimal")]
+    [InlineData("key;name;people\n1;a;7,500\n", "line 2", "--decimal")]
     [InlineData("key;name;people\n1;a;1.234\n", "line 2", "--decimal")]
     [InlineData("key,name,people\n1,a,1\n2,b\n", "line 3", "2 of the header's 3 cells")]
     [InlineData("key,name,people\n1,a,1,5\n", "line 2", "has no heading")]
-    [InlineData("key,name,people\n1,5\" disk,1\n2,3\" disk,1\n", "line 2", "a quote")]
+    [InlineData("key,name,people\n1,a \"b,1\",\n", "line 2", "a quote")]
     [InlineData("key,name,people\n1,a,1\n2,\"b,1\n", "line 3", "a quote")]
     [InlineData("key,name,people\n,a,1\n", "line 2", "its key is empty")]
     [InlineData("id,name\n1,a\n", "--key", "Line 1 has 'id, name'")]
     [InlineData("key,name,mayor\n", "'mayor'", "it has name, people")]
     [InlineData("key,name,name\n", "line 1", "'name' twice")]
+    [InlineData("key\tname\tpeople\n1\t\\N\t1\n", "line 2", "--escapes")]
+    [InlineData(",key,name\nx,1,a\n", "line 2", "--skip-column '#1'")]
+    [InlineData("key,name\n1,a\n\0,b\n", "line 3", "NUL")]
     [InlineData("key,people\n", "line 1", "lacks the column 'name'")]
     public async Task Bad_file_is_named_by_its_line_and_writes_nothing(string csv, string where, string why)
     {
@@ -123,8 +129,13 @@ public sealed class CsvTests : IAsyncLifetime
 
     [Theory]
     [InlineData("-c key:string? -c n:number? -c any:any? -c o:object?", "_key,key,n,any,o\n")]
+    [InlineData("-c key:string? -c n:number? -c any:any? -c o:object?", "_key,key,n,any,o\n", "--guard all")]
     [InlineData("", "key,value\n")]
-    public async Task Export_runs_no_formula_and_imports_as_the_same_rows(string columns, string header)
+    public async Task Export_runs_no_formula_and_imports_as_the_same_rows(
+        string columns,
+        string header,
+        string guard = ""
+    )
     {
         string[] texts =
         [
@@ -159,8 +170,8 @@ public sealed class CsvTests : IAsyncLifetime
             Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/tables/a/rows/{key}", row)).Status);
         }
 
-        var csv = (await RunAsync("row list a --csv")).Out;
-        await RunAsync($"import {FileOf(csv)} --table b");
+        var csv = (await RunAsync($"row list a --csv {guard}")).Out;
+        await RunAsync($"import {FileOf(csv)} --table b {guard}");
 
         Assert.StartsWith(header, csv, StringComparison.Ordinal);
         Assert.DoesNotMatch("(^|\n|,)\"? *[=+@]", csv);
@@ -171,18 +182,17 @@ public sealed class CsvTests : IAsyncLifetime
     public async Task Rows_share_revisions_and_a_rejected_one_is_found_among_them()
     {
         await RunAsync($"table create t {Towns}");
+        await _node.IndexAsync("i", unique: true, "name");
         var before = _node.Store.Applied.Revision;
-        var lines = Enumerable
-            .Range(0, 2_010)
-            .Select(static at => $"{(at == 2_005 ? new string('k', 1_025) : $"{at}")},a,1\n");
+        var lines = Enumerable.Range(0, 2_010).Select(static at => $"{at},a{at % 2_009},1\n");
 
         var prompt = await RunAsync(
             $"import {FileOf("key,name,people\n" + string.Concat(lines) + "7,b,1")} --table t --skip-refused",
             ExitCodes.Rejected
         );
 
-        Assert.Equal("2010 rows written, 1 refused", prompt.Out.Trim());
-        Assert.Contains("on line 2007 is left out", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("2010 rows written, 1 refused, 1 written over an earlier row of the file", prompt.Out.Trim());
+        Assert.Contains("on line 2011 is left out", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("1 row was written over a row with the same key", prompt.Error, StringComparison.Ordinal);
         Assert.Equal(2 + 10, _node.Store.Applied.Revision - before);
     }
@@ -214,6 +224,120 @@ public sealed class CsvTests : IAsyncLifetime
 
         Assert.Equal("1", (await _node.GetAsync("/v1/kv/a")).Text);
     }
+
+    [Theory]
+    [InlineData("key,x\n1,5\" disk\n2,3\" disk", "", "1|x=5\" disk 2|x=3\" disk")]
+    [InlineData("\"Sum\r\n(EUR)\",key,h:m\n5,1,a", "", "1|Sum (EUR)=5|h_m=a")]
+    [InlineData("key,x\n1,\"15,224\"\n2,980", "--decimal point", "1|x=15224 2|x=980")]
+    [InlineData("key;x;ip\n1;1.219,90;10.100.100.200", "--decimal comma", "1|x=1219.90|ip=10.100.100.200", "ip becomes")]
+    [InlineData("key;x\n1;1 219,5", "--decimal comma --column x:number", "1|x=1219.5")]
+    [InlineData("key\tx\n1\t\\N\n2\t\"a\\nb\\\\N\n3\t", "--escapes backslash", "1|x=null 2|x=\"a\nb\\N 3|x=")]
+    [InlineData("key,x\n1,NA\n2,\"NA\"", "--null NA", "1|x=null 2|x=NA")]
+    [InlineData("key,x\n1,'=1", "--guard none", "1|x='=1")]
+    [InlineData("a,b\nx/y,z\nx,y/z", "--key a,b", "x%2Fy/z|a=x/y|b=z x/y%2Fz|a=x|b=y/z")]
+    [InlineData("a;b, c\nx;1,5\nx;1,5", "--generate-keys number", "000000001|a=x|b, c=1.5 000000002|a=x|b, c=1.5")]
+    [InlineData("By,Key\n\nkey,x\n1,a", "--header-line 3", "1|x=a")]
+    [InlineData("key,x\n1,2027-07-01 10:00:00.5", "--time-zone Europe/Oslo", "1|x=2027-07-01T08:00:00.500000Z")]
+    [InlineData("key,x\n1,3/1/2027 12:30 AM", "--time-zone -03:30 --date-order mdy", "1|x=2027-03-01T04:00:00.000000Z")]
+    [InlineData("key,x\n1,03.01.2027", "--time-zone utc --date-order dmy", "1|x=2027-01-03T00:00:00.000000Z")]
+    [InlineData("key,x\n1,'-' none", "", "1|x=-' none", "--guard none")]
+    [InlineData("id,x\n1,'-' none", "--key id", "1|x='-' none", "--guard all")]
+    [InlineData("key\tx\n1\tC:\\new", "", "1|x=C:\\new", "--escapes")]
+    [InlineData("key,x\n1,key", "", "1|x=key", "--header-line")]
+    [InlineData("key,x\n1,5\n2,NA", "", "1|x=5 2|x=NA", "x becomes a string")]
+    [InlineData("key,x\n1,\"10115\"", "", "1|x=10115", "t: x:string")]
+    [InlineData("key,x\n\"1\",\"10115\"", "", "1|x=10115", "t: x:number")]
+    [InlineData("key,x\n1,01067", "--column x:number", "1|x=1067", "leading zeros")]
+    public async Task Other_programs_file_is_read_and_doubts_are_named(
+        string csv,
+        string options,
+        string rows,
+        string? said = null
+    )
+    {
+        var prompt = await RunAsync($"import {FileOf(csv)} --table t --create {options}");
+
+        Assert.Equal(rows, await CellsAsync());
+        Assert.Equal(said is not null, prompt.Error.Contains("warning:", StringComparison.Ordinal));
+        Assert.Contains(said ?? "Created", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("By,Key\n\nkey,x\n1,a", "", "--header-line")]
+    [InlineData("Title\na;b\n1;2", "--generate-keys uuid", "--header-line")]
+    [InlineData("key,x\n1,a\n1,b", "--unique-keys", "line 3")]
+    [InlineData("key,x\n1,é", "--encoding latin1", "the file is UTF-8")]
+    [InlineData("key,x\n1,a", "--encoding ansi", "--encoding takes")]
+    [InlineData("key,x\n1,a", "--skip-column y", "--skip-column y")]
+    [InlineData("key,x\n1,\"1,23.5\"", "--decimal point --column x:number", "no number")]
+    [InlineData("key,x\n1,2027-03-01 10:00:00", "--column x:time", "--time-zone")]
+    [InlineData("key,x\n1,01/02/2027", "--time-zone UTC", "--date-order")]
+    [InlineData("key,x\n1,01/02/27", "--time-zone UTC --date-order dmy", "century")]
+    [InlineData("key,x\n1,2027-03-28 02:30", "--time-zone Europe/Oslo", "skip")]
+    [InlineData("key,x\n1,2027-10-31 01:30", "--time-zone Europe/Dublin", "twice")]
+    public async Task Ambiguous_file_creates_no_table(string csv, string options, string why)
+    {
+        var prompt = await RunAsync($"import {FileOf(csv)} --table t --create {options}", ExitCodes.Usage);
+
+        Assert.Contains(why, prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(404, (await _node.GetAsync("/v1/tables/t")).Status);
+    }
+
+    [Theory, InlineData("windows-1252", "Julià €"), InlineData("shift_jis", "ポ表")]
+    public async Task Named_encoding_is_read(string name, string text)
+    {
+        var file = FileOf($"key|{text}\n1|{text}", CodePagesEncodingProvider.Instance.GetEncoding(name));
+
+        await RunAsync($"import {file} --table t --create", ExitCodes.Usage);
+        await RunAsync($"import {file} --table t --create --encoding {name}");
+
+        Assert.Equal($"1|{text}={text}", await CellsAsync());
+    }
+
+    [Fact]
+    public async Task Generated_keys_overwrite_no_earlier_import()
+    {
+        await RunAsync($"import {FileOf("x\na")} --table t --create --generate-keys number");
+
+        await RunAsync($"import {FileOf("x\nb")} --table t --generate-keys number", ExitCodes.Usage);
+        await RunAsync($"import {FileOf("x\nb")} --table t --generate-keys uuid");
+
+        Assert.Matches(@"^000000001\|x=a [-0-9a-f]{36}\|x=b$", await CellsAsync());
+    }
+
+    [Fact]
+    public async Task Key_that_its_new_prefix_makes_too_long_writes_nothing()
+    {
+        await RunAsync($"table create t {Towns}");
+        var file = FileOf($"key,name\nk,a\n{new string('k', 1_024)},b");
+
+        await RunAsync($"import {file} --table t --prefix k --to kk", ExitCodes.Usage);
+
+        Assert.Equal("", await RowsAsync("t"));
+    }
+
+    [Theory]
+    [InlineData("", "key,a,b,n\n007,3/4,'+47 5,-1\n")]
+    [InlineData("--guard all --bom", "\uFEFFkey,a,b,n\n'007,'3/4,'+47 5,-1\n")]
+    [InlineData("--guard none", "key,a,b,n\n007,3/4,+47 5,-1\n")]
+    public async Task Export_guards_the_chosen_text(string options, string csv)
+    {
+        await RunAsync($"import {FileOf("key,a,b,n\n007,3/4,+47 5,-1")} --table t --create");
+
+        Assert.Equal(csv, (await RunAsync($"row list t --csv {options}")).Out);
+    }
+
+    private async Task<string> CellsAsync() =>
+        string.Join(
+            ' ',
+            from row in (await _node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items").EnumerateArray()
+            let cells = row.GetProperty("value")
+                .EnumerateObject()
+                .Select(static cell =>
+                    $"|{cell.Name}={(cell.Value.ValueKind is JsonValueKind.Null ? "null" : cell.Value)}"
+                )
+            select row.GetProperty("key").GetString() + string.Concat(cells)
+        );
 
     private string FileOf(string text, Encoding? encoding = null)
     {

@@ -109,12 +109,32 @@ internal static class TextParsers
     private static async Task CheckCsvAsync(byte[] input)
     {
         var cell = Encoding.UTF8.GetString(input);
-        Assert.Equal(cell, CsvCell.Read(CsvCell.Write(cell), ','));
-        var options = new CsvOptions(Key: null, Creates: true, Mark: null, Replaces: false);
+        Assert.All(
+            Enum.GetValues<CsvGuard>(),
+            guard => Assert.Equal(cell, CsvCell.Unguard(CsvCell.Unquote(CsvCell.Write(cell, guard), ',')!, guard))
+        );
+        var warnings = new CsvWarnings(TextWriter.Null);
+        var options = (input.Length % 3) switch
+        {
+            0 => new CsvOptions(),
+            1 => new CsvOptions
+            {
+                Generated = GeneratedKeys.Number,
+                Mark = DecimalMark.Comma,
+                Zone = TimeZoneInfo.Utc,
+            },
+            _ => new CsvOptions { Key = "#1,#2", Escapes = CsvEscapes.Backslash },
+        };
         try
         {
-            var table = await CsvReader.ProposeAsync(await OpenAsync(), options, default);
-            var reader = new CsvReader(await OpenAsync(), table, options, static () => Task.FromResult(false));
+            var table = await CsvProposal.ReadAsync(await OpenAsync(), options, warnings, default);
+            var reader = new CsvReader(
+                await OpenAsync(),
+                table,
+                options,
+                warnings,
+                static () => Task.FromResult(false)
+            );
             await foreach (var row in reader.ReadAsync(default).Where(static row => row.Error is null))
             {
                 JsonDocument.Parse(row.Value, new() { MaxDepth = input.Length }).Dispose();
@@ -125,7 +145,7 @@ internal static class TextParsers
             // raftctl prints this as the reason for rejecting the file.
         }
 
-        Task<Stream> OpenAsync() => InputText.Utf8Async(new MemoryStream(input), default);
+        Task<Stream> OpenAsync() => InputText.Utf8Async(new MemoryStream(input), stated: null, default);
     }
 
     private static void CheckTokens(byte[] input)

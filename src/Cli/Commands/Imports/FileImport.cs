@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -11,6 +12,7 @@ internal sealed class FileImport(
     RaftClusterClient client,
     ImportPlan plan,
     Stream source,
+    Encoding? encoding,
     bool canRewind
 )
 {
@@ -43,9 +45,11 @@ internal sealed class FileImport(
             throw new ArgumentException("--create reads the rows twice, so it needs a file and not a pipe.");
         }
 
+        var warnings = new CsvWarnings(context.Terminal.Error);
         var table =
-            existing ?? await ReadAheadAsync(text => CsvReader.ProposeAsync(text, options, context.Cancellation));
-        IImportReader ReaderOf(Stream text) => new CsvReader(text, table, options, MayLoseValuesAsync);
+            existing
+            ?? await ReadAheadAsync(text => CsvProposal.ReadAsync(text, options, warnings, context.Cancellation));
+        IImportReader ReaderOf(Stream text) => new CsvReader(text, table, options, warnings, MayLoseValuesAsync);
         var total = await CheckAsync(ReaderOf);
         if (existing is null)
         {
@@ -77,7 +81,7 @@ internal sealed class FileImport(
 
     private async Task<int> WriteAsync(Func<Stream, IImportReader> readerOf, long? total)
     {
-        await using var text = await InputText.Utf8Async(source, context.Cancellation);
+        await using var text = await InputText.Utf8Async(source, encoding, context.Cancellation);
         return await new ImportRun(context, client, plan, total).WriteAsync(readerOf(text), Concurrency);
     }
 
@@ -112,7 +116,7 @@ internal sealed class FileImport(
     /// <summary>Reads the file once, before the pass that writes it, and rewinds it.</summary>
     private async Task<T> ReadAheadAsync<T>(Func<Stream, Task<T>> read)
     {
-        await using var text = await InputText.Utf8Async(source, context.Cancellation);
+        await using var text = await InputText.Utf8Async(source, encoding, context.Cancellation);
         var result = await new ProgressLine(context.Terminal).WhileAsync(
             Task.Run(() => read(text)),
             static () => "checking the file"

@@ -35,24 +35,6 @@ internal static class ImportCommand
                 + "etcd (keys and values in base64), consul (values in base64) or csv.",
             HelpName = "name",
         };
-        var key = new Option<string?>("--key")
-        {
-            Description = "For CSV: the column with the keys. Default: key.",
-            HelpName = "column",
-        };
-        var create = new Option<bool>("--create")
-        {
-            Description = "For CSV: creates the table if it is missing, with columns that fit the file.",
-        };
-        var decimalMark = new Option<DecimalMark?>("--decimal")
-        {
-            Description = "For CSV: whether numbers have a decimal point or comma, where that is not plain.",
-            HelpName = "point|comma",
-        };
-        var replace = new Option<bool>("--replace")
-        {
-            Description = "For CSV: resets the columns that the file lacks, in the rows that it overwrites.",
-        };
         var batch = new Option<bool>("--batch")
         {
             Description = "Writes up to 1,000 rows in one revision, which is much faster. CSV is always written so.",
@@ -90,15 +72,12 @@ internal static class ImportCommand
             prefix,
             to,
             format,
-            key,
-            create,
-            decimalMark,
-            replace,
             batch,
             keep,
             leased,
             skip,
         };
+        var csvOptions = new CsvOptionsOf(command);
         command.Validators.Add(result =>
         {
             if (result.GetResult(to) is not null && result.GetResult(prefix) is null)
@@ -106,21 +85,13 @@ internal static class ImportCommand
                 result.AddError("--to requires --prefix, which it replaces.");
             }
 
-            if (
-                result.Given(format) is not (null or ImportFormat.Csv)
-                && ((Option[])[key, create, decimalMark, replace]).Any(option =>
-                    result.GetResult(option) is { Implicit: false }
-                )
-            )
+            if (result.Given(format) is not (null or ImportFormat.Csv) && csvOptions.FirstIn(result) is { } forCsv)
             {
-                result.AddError("--key, --create, --decimal and --replace are for CSV, and --format names another.");
+                result.AddError($"{forCsv.Name} is for CSV, and --format names another.");
             }
 
             // The listed options apply only to files, so they are errors with --from-etcd.
-            if (
-                etcd.Validate(result, file, [table, format, keep, leased, key, create, decimalMark, replace, batch]) is
-                { } error
-            )
+            if (etcd.Validate(result, file, [table, format, keep, leased, batch, .. csvOptions.All]) is { } error)
             {
                 result.AddError(error);
             }
@@ -164,16 +135,10 @@ internal static class ImportCommand
 
                     await using var source =
                         name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
-                    var csv = new CsvOptions(
-                        parsed.GetValue(key),
-                        parsed.GetValue(create),
-                        parsed.GetValue(decimalMark),
-                        parsed.GetValue(replace)
-                    );
-                    var hasCsvOption = csv is not (null, false, null, false);
+                    var csv = csvOptions.From(parsed);
                     var isCsv = parsed.GetValue(format) is { } stated
                         ? stated is ImportFormat.Csv
-                        : hasCsvOption || LooksLikeCsv(name, source);
+                        : csvOptions.FirstIn(parsed.CommandResult) is not null || LooksLikeCsv(name, source);
                     var import = new FileImport(
                         context,
                         client,
@@ -182,6 +147,7 @@ internal static class ImportCommand
                             Batches = isCsv || parsed.GetValue(batch),
                         },
                         source,
+                        csv.Encoding,
                         canRewind: name != "-" && source.CanSeek
                     );
                     return isCsv ? await import.CsvAsync(csv) : await import.JsonAsync(parsed.GetValue(format));

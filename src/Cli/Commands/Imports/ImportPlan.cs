@@ -1,3 +1,5 @@
+using RaftCluster.Client;
+
 namespace RaftCluster.Cli;
 
 /// <summary>The parameters of an import from a file.</summary>
@@ -53,7 +55,7 @@ internal sealed record ImportPlan(
             { IsObject: true } when !HasColumns => "it has columns: --table says which table it goes to",
             { IsObject: false } when HasColumns => $"it has no columns, and so can't go to the table {Table}",
             { Key.Length: 0 } => "its key is empty",
-            _ => null,
+            _ => ValidateKey(KeyOf(row)),
         };
 
     /// <summary>Whether a row matches the prefix. A row with an unreadable key counts as matching.</summary>
@@ -61,4 +63,18 @@ internal sealed record ImportPlan(
         row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
 
     internal string KeyOf(ImportedRow row) => To is null ? row.Key : To + row.Key[Prefix.Length..];
+
+    // The client owns the rules for keys, and applies them to each address.
+    private string? ValidateKey(string key)
+    {
+        try
+        {
+            _ = RowAddress.In(Table ?? "kv", key);
+            return null;
+        }
+        catch (ArgumentException wrong)
+        {
+            return Failure.Of(wrong)!.Message;
+        }
+    }
 }

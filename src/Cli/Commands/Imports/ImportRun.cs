@@ -30,6 +30,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _tried;
     private long _written;
     private long _replaced;
+    private long _repeated;
     private long _alreadyExisting;
     private long _skippedLeased;
     private long _expiring;
@@ -212,6 +213,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
         _tried += batch.Count;
         _written += batch.Count;
+        _repeated += batch.Count(static row => row.RepeatsKey);
         _expiring += batch.Count(row => plan.TimeToLiveOf(row) is not null);
         _progress.Show(Progress);
         return true;
@@ -256,6 +258,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             else
             {
                 _ = Interlocked.Increment(ref _written);
+                _ = Interlocked.Add(ref _repeated, row.RepeatsKey ? 1 : 0);
                 _ = Interlocked.Add(ref _replaced, result is PutResult.Written { Version: > 1 } ? 1 : 0);
             }
 
@@ -355,8 +358,14 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     {
         if (plan.Batches && _replaced > 0)
         {
-            // If a CSV file's key column is not unique, rows overwrite each other, and only this line shows it.
             await context.Terminal.Error.WriteLineAsync($"{Rows(_replaced)} written over a row with the same key.");
+        }
+
+        if (_repeated > 0)
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                "warning: the file repeats keys. --key takes several columns, and --unique-keys rejects such a file."
+            );
         }
 
         if (context.Json)
@@ -369,7 +378,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 Formats: reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null,
                 More: reader.HasMore ? true : null,
                 Expiring: _expiring > 0 ? _expiring : null,
-                Expired: _expired > 0 ? _expired : null
+                Expired: _expired > 0 ? _expired : null,
+                Repeated: _repeated > 0 ? _repeated : null
             );
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Default.ImportLine));
             return;
@@ -405,6 +415,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 + (plan.KeepsExisting ? $", {_alreadyExisting} were there already" : "")
                 + (_skippedLeased > 0 ? $", {_skippedLeased} with a lease left out (--with-leased includes them)" : "")
                 + (_rejected > 0 ? $", {_rejected} refused" : "")
+                + (_repeated > 0 ? $", {_repeated} written over an earlier row of the file" : "")
         );
     }
 

@@ -27,6 +27,9 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// <summary>Whether the row had Consul flags, which have no equivalent here.</summary>
     internal bool HasFlags { get; init; }
 
+    /// <summary>Whether an earlier row of the same CSV file has its key.</summary>
+    internal bool RepeatsKey { get; init; }
+
     /// <summary>Why the row can't be written; null if it is valid.</summary>
     internal string? Error { get; init; }
 }

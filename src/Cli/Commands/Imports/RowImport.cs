@@ -72,10 +72,12 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <returns>How many of them replaced a row; null if nothing was written, and they must go one by one.</returns>
     internal async Task<int?> PutAllAsync(List<ImportedRow> rows)
     {
-        // A table without a leader has no transactions. And with --keep-existing, two rows with the same key need
-        // separate writes, because all conditions are evaluated before the first put.
+        // A table without a leader has no transactions, and no transaction spans two home sites. With --keep-existing,
+        // two rows with the same key need separate writes, because all conditions are evaluated before the first put.
+        var table = IsForKv ? null : await _table.Value;
         if (
-            (!IsForKv && (await _table.Value)?.Leaderless is not null)
+            table?.Leaderless is not null
+            || (table?.Home is { } homes && rows.DistinctBy(row => HomeOf(plan.KeyOf(row), homes)).Count() > 1)
             || (plan.KeepsExisting && rows.DistinctBy(static row => row.Key).Count() < rows.Count)
         )
         {
@@ -100,6 +102,14 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             ? rows.Count - rows.Where((_, at) => result.Of(puts[at]).Version <= 1).DistinctBy(plan.KeyOf).Count()
             : null;
     }
+
+    private static string? HomeOf(string key, IReadOnlyDictionary<string, string> homes) =>
+        homes
+            .Keys.Where(prefix => key.StartsWith(prefix, StringComparison.Ordinal))
+            .MaxBy(static prefix => prefix.Length)
+            is { } longest
+            ? homes[longest]
+            : null;
 
     private Task<PutResult> SendAsync(string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
     {

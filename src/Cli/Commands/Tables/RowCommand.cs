@@ -240,7 +240,24 @@ internal static class RowCommand
             index,
         };
         var csv = new Option<bool>("--csv") { Description = "Prints CSV, which spreadsheets and 'import' read." };
+        var guard = new Option<CsvGuard?>("--guard")
+        {
+            Description =
+                "For --csv: the text that gets an apostrophe before it. 'all' also keeps spreadsheets from "
+                + "converting text such as 00600. Default: formulas.",
+            HelpName = "formulas|all|none",
+        };
+        var bom = new Option<bool>("--bom") { Description = "For --csv: begins with a byte-order mark, for Excel." };
         command.Add(csv);
+        command.Add(guard);
+        command.Add(bom);
+        command.Validators.Add(result =>
+        {
+            if (!result.Given(csv) && (result.Given(guard) is not null || result.Given(bom)))
+            {
+                result.AddError("--guard and --bom require --csv.");
+            }
+        });
         var range = new RangeOptionsOf(command);
         var read = new ReadOptionsOf(command, terminal);
         var quorum = new QuorumOptionsOf(command, writes: false);
@@ -261,7 +278,15 @@ internal static class RowCommand
                     {
                         return context.Json || range.Counts(context.Parsed)
                             ? throw new ArgumentException("--csv goes with neither --json nor --count.")
-                            : await CsvListing.PrintAsync(context, client, rows.Name, query, options);
+                            : await CsvListing.PrintAsync(
+                                context,
+                                client,
+                                rows.Name,
+                                query,
+                                options,
+                                context.Parsed.GetValue(guard) ?? CsvGuard.Formulas,
+                                context.Parsed.GetValue(bom)
+                            );
                     }
 
                     return range.Counts(context.Parsed)

@@ -1,6 +1,17 @@
 using System.Buffers;
+using System.Text;
 
 namespace RaftCluster.Cli;
+
+/// <summary>The text before which an export puts an apostrophe, so that a spreadsheet leaves it alone.</summary>
+internal enum CsvGuard
+{
+    Formulas,
+
+    /// <summary>Also text that may become a number, a date, a truth value or an error.</summary>
+    All,
+    None,
+}
 
 /// <summary>
 /// Quotes a CSV cell for an export, and unquotes it for an import. An empty cell is null, and <c>""</c> is empty text.
@@ -15,37 +26,64 @@ internal static class CsvCell
     internal static string KeyHeading(IEnumerable<string> columns, string name = "key") =>
         columns.Contains(name) ? KeyHeading(columns, "_" + name) : name;
 
-    internal static string Write(string text)
+    internal static string Write(string text, CsvGuard guard)
     {
-        text = IsFormula(text) ? "'" + text : text;
+        text = NeedsGuard(text, guard) ? "'" + text : text;
         return text.Length == 0 || text.AsSpan().ContainsAny(_needQuotes) || text.AsSpan().Trim().Length < text.Length
             ? $"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\""
             : text;
     }
 
-    /// <exception cref="FormatException">A quote has joined cells or lines that are meant to be apart.</exception>
-    internal static string? Read(string raw, char separator)
+    /// <summary>Returns null if a quote has joined cells or lines that are meant to be apart.</summary>
+    internal static string? Unquote(string raw, char separator)
     {
-        var text = raw;
         // A quoted cell is valid only if each quote inside it is doubled.
         if (raw.AsSpan().Trim(' ') is ['"', .. var inner, '"'] && inner.Count('"') == 2 * inner.Count("\"\""))
         {
-            text = inner.ToString().Replace("\"\"", "\"", StringComparison.Ordinal);
-        }
-        else if (raw.StartsWith('"') || raw.AsSpan().ContainsAny(separator, '\r', '\n'))
-        {
-            throw new FormatException(
-                "it has a quote that encloses no cell: put the cell in quotes, and write each quote in it twice"
-            );
+            return inner.ToString().Replace("\"\"", "\"", StringComparison.Ordinal);
         }
 
-        return raw.Length == 0 ? null
-            : text.StartsWith('\'') && IsFormula(text) ? text[1..]
-            : text;
+        return raw.StartsWith('"') || raw.AsSpan().ContainsAny(separator, '\r', '\n') ? null : raw;
     }
 
-    // Whether a spreadsheet would run the text as a formula. Write puts an apostrophe before such text, which prevents
-    // that. Text such as '=1 gets a second apostrophe, so that Read can always remove one.
-    private static bool IsFormula(string text) =>
-        text.AsSpan().TrimStart("' ") is ['=' or '+' or '-' or '@' or '\t' or '\r' or '\n', ..];
+    /// <summary>Reads a cell of PostgreSQL's text format; null if it has an escape that COPY does not write.</summary>
+    internal static string? Unescape(string raw)
+    {
+        if (raw is @"\N" || !raw.Contains('\\'))
+        {
+            return raw;
+        }
+
+        var text = new StringBuilder(raw.Length);
+        for (var at = 0; at < raw.Length; at++)
+        {
+            if (raw[at] != '\\')
+            {
+                _ = text.Append(raw[at]);
+            }
+            else if (++at < raw.Length && @"\bfnrtv".IndexOf(raw[at]) is >= 0 and var escape)
+            {
+                _ = text.Append("\\\b\f\n\r\t\v"[escape]);
+            }
+            else
+            {
+                return null;
+            }
+        }
+
+        return text.ToString();
+    }
+
+    internal static string Unguard(string text, CsvGuard guard) =>
+        text.StartsWith('\'') && NeedsGuard(text, guard) ? text[1..] : text;
+
+    // Text such as '=1 gets a second apostrophe, so that an import can always remove one. Dates and amounts have too
+    // many local forms to list, but each has a digit.
+    private static bool NeedsGuard(string text, CsvGuard guard) =>
+        text.AsSpan().TrimStart("' ") switch
+        {
+            ['=' or '+' or '-' or '@' or '\t' or '\r' or '\n', ..] => guard is not CsvGuard.None,
+            var rest => guard is CsvGuard.All
+                && (rest is ['#', ..] || bool.TryParse(rest, out _) || text.Any(char.IsDigit)),
+        };
 }

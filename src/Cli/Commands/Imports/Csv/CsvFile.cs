@@ -1,102 +1,65 @@
 using System.Runtime.CompilerServices;
 using System.Text;
-using System.Text.Unicode;
+using System.Text.RegularExpressions;
 using nietras.SeparatedValues;
 
 namespace RaftCluster.Cli;
 
 /// <summary>The cells of a row, one for each heading, or why they can't be read.</summary>
-internal readonly record struct CsvRecord(long Line, string?[] Cells, string? Error = null);
+internal readonly record struct CsvRecord(long Line, string?[] Cells, bool[] IsQuoted, string? Error = null);
 
 /// <summary>
-/// Splits a CSV file into headings and records. The file may have title lines above its header, and any of four
-/// separators. So this tries each of the first lines with each separator, and takes as the header the first one that
-/// has the heading of the key column.
+/// Reads the records of a CSV file as text, and warns of cells that another program may mean otherwise.
 /// </summary>
-/// <remarks>
-/// The parser (the library Sep) reads the file as Latin-1, so that each byte is one character, and each cell is then
-/// decoded as UTF-8. That way an error names the line with the invalid bytes. A UTF-8 decoder in front of the parser
-/// would replace them silently, or fail while it reads ahead.
-/// </remarks>
-internal sealed class CsvFile
+internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOptions options, CsvWarnings warnings)
 {
+    internal const string NotUtf8 = "is not UTF-8: name the file's encoding, as in --encoding windows-1252";
+
     private const int MaxBytesToHeader = 256 << 10;
-    private const int MaxLinesToHeader = 100;
-    private const string Separators = ",;\t|";
+    private const string StrayQuote =
+        "it has a quote that encloses no cell: put the cell in quotes, and write each quote in it twice";
+    private const string EscapesHint =
+        "--escapes backslash reads PostgreSQL's text format, and --escapes none keeps backslashes";
 
-    private readonly Stream _fromHeader;
+    private readonly bool _mayBeOwnExport = header.Headings.Any(static heading => heading.TrimStart('_') == "key");
 
-    private CsvFile(Stream fromHeader, int headerLine, char separator, string[] headings, int keyAt) =>
-        (_fromHeader, HeaderLine, Separator, Headings, KeyAt) = (fromHeader, headerLine, separator, headings, keyAt);
-
-    internal int HeaderLine { get; }
-
-    internal char Separator { get; }
-
-    /// <summary>The names of the columns. Spreadsheets also save columns without one.</summary>
-    internal string[] Headings { get; }
-
-    /// <summary>The index of the key column in <see cref="Headings"/>.</summary>
-    internal int KeyAt { get; }
-
-    /// <summary>Whether the header has a space after a separator, so that spaces around cells are layout.</summary>
-    private bool IsPadded { get; init; }
+    internal CsvHeader Header => header;
 
     /// <summary>Reads UTF-8 up to its header.</summary>
-    /// <exception cref="InvalidDataException">No line is a header with that key.</exception>
-    internal static async Task<CsvFile> OpenAsync(Stream text, string key, CancellationToken cancellation)
+    /// <inheritdoc cref="CsvHeader.Find"/>
+    internal static async Task<CsvFile> OpenAsync(
+        Stream text,
+        string[]? columns,
+        CsvOptions options,
+        CsvWarnings warnings,
+        CancellationToken cancellation
+    )
     {
-        var first = new byte[MaxBytesToHeader];
-        var count = await text.ReadAtLeastAsync(first, first.Length, throwOnEndOfStream: false, cancellation);
-        var start = Encoding.Latin1.GetString(first, 0, count);
-        var candidates = (
-            from line in LinesOf(start).Take(MaxLinesToHeader).Index()
-            from separator in Separators
-            let headings = HeadingsOf(line.Item.Text, separator)
-            let named = headings.Count(static heading => heading.Length > 0)
-            select (Line: line.Index + 1, line.Item, separator, headings, named, KeyAt: IndexOf(headings, key))
-        ).ToList();
-        // A title line may consist of the key's heading alone, so prefer a line with several headings.
-        var found = candidates.Where(static each => each.KeyAt >= 0).OrderBy(static each => each.named < 2).ToList();
-        if (found is not [var header, ..])
+        var start = new byte[MaxBytesToHeader];
+        try
         {
-            var widest = candidates.OrderByDescending(static each => each.named).FirstOrDefault();
-            throw new InvalidDataException(
-                $"no header has the column '{key}': --key names the column with the keys"
-                    + (widest.named > 0 ? $". Line {widest.Line} has {Show(string.Join(", ", widest.headings))}" : "")
-            );
+            start = start[..await text.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellation)];
         }
-
-        var twice = header.headings.CountBy(static name => name).Where(static each => each is ({ Length: > 0 }, > 1));
-        if (twice.FirstOrDefault().Key is { } name)
+        catch (DecoderFallbackException wrong)
         {
-            throw new InvalidDataException($"the header on line {header.Line} has {Show(name)} twice");
+            throw WrongEncoding(wrong);
         }
 
         // The stream may be a pipe, so put the bytes that were read, from the header on, back in front of it.
-        var rest = new PrefixedStream(first.AsMemory(header.Item.At..count), text);
-        return new CsvFile(rest, header.Line, header.separator, header.headings, header.KeyAt)
-        {
-            IsPadded = header.Item.Text.Contains($"{header.separator} ", StringComparison.Ordinal),
-        };
+        var header = CsvHeader.Find(start, columns, options, warnings);
+        return new CsvFile(new PrefixedStream(start.AsMemory(header.Offset), text), header, options, warnings);
     }
-
-    /// <summary>Finds a name, in another case if it is not there exactly; -1 if it is missing.</summary>
-    internal static int IndexOf(string[] names, string name) =>
-        Array.IndexOf(names, name) is >= 0 and var exact
-            ? exact
-            : Array.FindIndex(names, each => each.Trim().Equals(name.Trim(), StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Quotes a file's text for a message.</summary>
     internal static string Show(string text) => $"'{RowText.Shortened(RowText.Escaped(text), 100)}'";
 
     /// <summary>Reads the records below the header, without the empty ones.</summary>
-    /// <exception cref="InvalidDataException">Quotes are out of place, so that no later row can be trusted.</exception>
+    /// <exception cref="InvalidDataException">Quotes or escapes are in doubt, and so are later rows.</exception>
     internal async IAsyncEnumerable<CsvRecord> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
-        using var text = new StreamReader(_fromHeader, Encoding.Latin1, detectEncodingFromByteOrderMarks: false);
-        using var parser = await OptionsOf(Separator).FromAsync(text, cancellation);
-        long line = HeaderLine;
+        using var text = new CsvText(fromHeader, header.Separator, options.Escapes);
+        using var parser = await text.Parser.FromAsync(text, cancellation);
+        long line = header.Line;
         while (true)
         {
             CsvRecord record;
@@ -108,7 +71,11 @@ internal sealed class CsvFile
                 }
 
                 record = RecordOf(parser.Current, line);
-                line = HeaderLine - 1L + parser.Current.LineNumberToExcl;
+                line = header.Line - 1L + parser.Current.LineNumberToExcl;
+            }
+            catch (DecoderFallbackException wrong)
+            {
+                throw WrongEncoding(wrong);
             }
             catch (Exception wrong) when (wrong is FormatException or NotSupportedException)
             {
@@ -116,93 +83,142 @@ internal sealed class CsvFile
                 throw new InvalidDataException($"The row on line {line} can't be read: {why}", wrong);
             }
 
-            if (record.Error is not null || (record.Line > HeaderLine && !record.Cells.All(string.IsNullOrEmpty)))
+            if (record.Error is not null || !record.Cells.All(string.IsNullOrEmpty))
             {
                 yield return record;
             }
         }
     }
 
+    private static InvalidDataException WrongEncoding(DecoderFallbackException wrong) =>
+        new(
+            $"--encoding does not fit the file, which has the bytes {Convert.ToHexString(wrong.BytesUnknown ?? [])}",
+            wrong
+        );
+
     private CsvRecord RecordOf(SepReader.Row row, long line)
     {
-        if (!row.Span.ContainsAnyExcept(Separator, ' ', '\t'))
+        if (line == header.Line || !row.Span.ContainsAnyExcept(header.Separator, ' ', '\t'))
         {
-            return new CsvRecord(line, []);
+            return new CsvRecord(line, [], []);
         }
 
-        var cells = new string?[Headings.Length];
+        var headings = header.Headings;
+        var (cells, isQuoted) = (new string?[headings.Length], new bool[headings.Length]);
         string? error = null;
         for (var at = 0; at < row.ColCount; at++)
         {
-            var raw = Decode(IsPadded ? row[at].Span.Trim(' ') : row[at].Span);
-            var cell = CsvCell.Read(raw ?? row[at].ToString(), Separator);
-            if (raw is null)
+            var isUtf8 = CsvText.TryDecode(header.IsPadded ? row[at].Span.Trim(' ') : row[at].Span, out var raw);
+            var text =
+                options.Escapes is CsvEscapes.Backslash
+                    ? CsvCell.Unescape(raw)
+                        ?? throw new FormatException($"{Show(raw)} has a backslash that PostgreSQL does not write")
+                    : CsvCell.Unquote(raw, header.Separator) ?? throw new FormatException(StrayQuote);
+            var isKey = header.Keys.Contains(at);
+            if (!isKey && header.Skipped.Contains(at))
             {
-                error ??= "it is not UTF-8: save the file as 'CSV UTF-8'";
+                continue;
             }
-            else if (at < cells.Length && Headings[at].Length > 0)
+
+            if (!isUtf8)
             {
-                cells[at] = cell;
+                error ??= $"it {NotUtf8}";
             }
-            else if (!string.IsNullOrWhiteSpace(cell))
+            else if (row.ColCount > cells.Length && row[at].Span.Count(CsvText.HiddenQuote) % 2 == 1)
             {
-                error ??= $"its cell {at + 1}, {Show(cell)}, has no heading";
+                // The quote was probably meant to enclose a separator.
+                error ??= StrayQuote;
+            }
+            else if (isKey || (at < cells.Length && headings[at].Length > 0))
+            {
+                (cells[at], isQuoted[at]) = (IsNull(raw, line) ? null : Unguard(text, line), raw.StartsWith('"'));
+            }
+            else if (at == 0 && text.Length > 0 && text.All(char.IsAsciiDigit))
+            {
+                // pandas and R number their rows so.
+                warnings.Add(
+                    line,
+                    text,
+                    "The first column has no heading, and is left out: --key '#1' makes it the key."
+                );
+            }
+            else if (!string.IsNullOrWhiteSpace(text))
+            {
+                error ??=
+                    $"its cell {at + 1}, {Show(text)}, has no heading"
+                    + (at < cells.Length ? $": --skip-column '#{at + 1}' leaves it out" : "");
             }
         }
 
-        if (row.ColCount < cells.Length && Headings.Skip(row.ColCount).Any(static heading => heading.Length > 0))
+        if (row.ColCount < cells.Length && headings.Skip(row.ColCount).Any(static heading => heading.Length > 0))
         {
             error ??= $"it has {row.ColCount} of the header's {cells.Length} cells";
         }
 
-        return new CsvRecord(line, cells, error);
-    }
-
-    /// <summary>Decodes a cell, whose characters are the file's bytes, as UTF-8; null if it is invalid.</summary>
-    private static string? Decode(ReadOnlySpan<char> octets)
-    {
-        if (Ascii.IsValid(octets))
+        if (cells[^1] == headings[^1] && header.Named.All(each => cells[each.Index] == each.Item))
         {
-            return octets.ToString();
+            warnings.Add(line, string.Join(", ", headings), "It repeats the header, and is read as a row.");
         }
 
-        var bytes = new byte[octets.Length];
-        _ = Encoding.Latin1.GetBytes(octets, bytes);
-        return Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes) : null;
+        return new CsvRecord(line, cells, isQuoted, error);
     }
 
-    private static IEnumerable<(int At, string Text)> LinesOf(string text)
+    private bool IsNull(string raw, long line)
     {
-        for (var at = 0; at < text.Length; )
+        if (options.Nulls.Contains(raw) || raw == (options.Escapes is CsvEscapes.Backslash ? @"\N" : ""))
         {
-            var end = text.IndexOfAny(['\r', '\n'], at) is >= 0 and var found ? found : text.Length;
-            yield return (at, text[at..end]);
-            at = end + (text.AsSpan(end).StartsWith("\r\n") ? 2 : 1);
+            return true;
         }
-    }
 
-    private static string[] HeadingsOf(string line, char separator)
-    {
-        using var parser = OptionsOf(separator).FromText(line);
-        var headings = new string[parser.MoveNext() ? parser.Current.ColCount : 0];
-        for (var at = 0; at < headings.Length; at++)
+        if (
+            options.Escapes is null
+            && header.Separator == '\t'
+            && raw.Contains('\\')
+            && !raw.StartsWith('"')
+            && CsvCell.Unescape(raw) is not null
+        )
         {
-            // A heading is trimmed, unless its spaces are in quotes.
-            var raw = Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(parser.Current[at].ToString())).Trim();
-            try
+            // C:\new may be a path, but a cell with only \N is hardly text.
+            if (raw is @"\N")
             {
-                headings[at] = CsvCell.Read(raw, separator) ?? "";
+                throw new FormatException($@"it has \N: {EscapesHint}");
             }
-            catch (FormatException)
-            {
-                return [];
-            }
+
+            warnings.Add(line, raw, $"Backslashes are read as text: {EscapesHint}.");
+        }
+        else if (raw is @"\N" or "NULL" && options is { Escapes: null, Nulls: [] })
+        {
+            warnings.Add(line, raw, $"Such cells are read as text: --null '{raw}' makes them null.");
         }
 
-        return headings;
+        return false;
     }
 
-    // Cells keep their quotes, which tell empty text from null.
-    private static SepReaderOptions OptionsOf(char separator) =>
-        new(new Sep(separator)) { HasHeader = false, DisableColCountCheck = true };
+    private string Unguard(string text, long line)
+    {
+        if (options.Guard is not null || !text.StartsWith('\''))
+        {
+            return CsvCell.Unguard(text, options.Guard ?? CsvGuard.None);
+        }
+
+        var cell = !_mayBeOwnExport && QuotedSign().IsMatch(text) ? text : CsvCell.Unguard(text, CsvGuard.Formulas);
+        if (cell != text)
+        {
+            warnings.Add(
+                line,
+                text,
+                "Such cells lose their first apostrophe, which an export puts before formulas: --guard none keeps it."
+            );
+        }
+        else if (CsvCell.Unguard(text, CsvGuard.All) != text)
+        {
+            warnings.Add(line, text, "Such cells keep their first apostrophe: --guard all removes it.");
+        }
+
+        return cell;
+    }
+
+    /// <summary>Matches text such as <c>'+' is a sign</c>, whose first apostrophe is one of a pair.</summary>
+    [GeneratedRegex(@"^'[=+\-@]+'(\s|\z)")]
+    private static partial Regex QuotedSign();
 }

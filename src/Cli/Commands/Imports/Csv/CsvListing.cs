@@ -11,7 +11,9 @@ internal static class CsvListing
         RaftClusterClient client,
         string name,
         RangeQuery query,
-        ReadOptions options
+        ReadOptions options,
+        CsvGuard guard,
+        bool hasByteOrderMark
     )
     {
         if (name == "kv")
@@ -29,24 +31,32 @@ internal static class CsvListing
 
         string[] names = [.. table.Columns?.Select(static column => column.Name) ?? [CsvReader.WholeRow]];
         string[] headings = [CsvCell.KeyHeading(names), .. query.KeysOnly ? [] : names];
-        await context.Terminal.Out.WriteAsync(string.Join(',', headings.Select(CsvCell.Write)) + "\n");
+        var header = string.Join(',', headings.Select(heading => CsvCell.Write(heading, guard)));
+        await context.Terminal.Out.WriteAsync($"{(hasByteOrderMark ? "\uFEFF" : "")}{header}\n");
         return await Listing.PrintAsync(
             context,
             client.Table(name).ListAsync(query, options, context.Cancellation),
-            row => RowText.ForDisplay(context.Terminal, query.KeysOnly ? CsvCell.Write(row.Key) : LineOf(row, table))
+            row =>
+                RowText.ForDisplay(
+                    context.Terminal,
+                    query.KeysOnly ? CsvCell.Write(row.Key, guard) : LineOf(row, table, guard)
+                )
         );
     }
 
-    private static string LineOf(Row row, TableDefinition table)
+    private static string LineOf(Row row, TableDefinition table, CsvGuard guard)
     {
         using var json = JsonDocument.Parse(row.Value);
         var cells = table.Columns?.Select(column =>
-            json.RootElement.TryGetProperty(column.Name, out var value) ? CellOf(column, value) : ""
+            json.RootElement.TryGetProperty(column.Name, out var value) ? CellOf(column, value, guard) : ""
         );
-        return string.Join(',', (cells ?? [CsvCell.Write(row.Text)]).Prepend(CsvCell.Write(row.Key)));
+        return string.Join(
+            ',',
+            (cells ?? [CsvCell.Write(row.Text, CsvGuard.None)]).Prepend(CsvCell.Write(row.Key, guard))
+        );
     }
 
-    private static string CellOf(Column column, JsonElement value) =>
+    private static string CellOf(Column column, JsonElement value, CsvGuard guard) =>
         value.ValueKind switch
         {
             JsonValueKind.Null => "",
@@ -56,7 +66,7 @@ internal static class CsvListing
             JsonValueKind.String
                 when value.GetString() is { } text
                     && (column.Type is ColumnType.Text || CsvValues.KindOf(text) is JsonTokenType.None) =>
-                CsvCell.Write(text),
-            _ => CsvCell.Write(value.GetRawText()),
+                CsvCell.Write(text, guard),
+            _ => CsvCell.Write(value.GetRawText(), CsvGuard.None),
         };
 }

@@ -1,25 +1,15 @@
 using System.Text;
 using System.Text.Json;
-using System.Text.RegularExpressions;
 using RaftCluster.Client;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What stands between a number's whole part and its fraction.</summary>
-internal enum DecimalMark
+/// <summary>Converts CSV cells to the JSON values of a table's columns, and proposes types for a new table.</summary>
+internal sealed class CsvValues(char separator, CsvOptions options)
 {
-    Point,
-    Comma,
-}
+    private readonly CsvNumbers _numbers = new(separator, options.Mark);
 
-/// <summary>
-/// Converts CSV cells to the JSON values of a table's columns, and proposes column types for a new table. It rejects an
-/// ambiguous number such as <c>1,234</c>, unless the user has named the decimal mark (<c>--decimal</c>). The file's
-/// separator is a hint at its locale.
-/// </summary>
-internal sealed partial class CsvValues(char separator, DecimalMark? mark)
-{
     /// <summary>Writes a cell as a member of its row. Returns what is wrong with it, or null.</summary>
     internal string? Write(Utf8JsonWriter row, Column column, string? cell)
     {
@@ -49,10 +39,14 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
             return null;
         }
 
-        var (json, expected) = column.Type switch
+        (string? json, string expected) = column.Type switch
         {
-            ColumnType.Text => (TimeOf(cell.Trim()), "is no time with an offset, such as 2027-03-01T10:00:00Z"),
-            ColumnType.Number => (NumberOf(cell.Trim()), WhyNoNumber(cell)),
+            ColumnType.Text => CsvTimes.Convert(cell.Trim(), options, out var time) is { } why
+                ? (null, why)
+                : ($"\"{time}\"", ""),
+            ColumnType.Number => _numbers.Read(cell.Trim()) is { } number
+                ? (number, "")
+                : (null, _numbers.WhyNone(cell.Trim())),
             ColumnType.Boolean => (BooleanOf(cell.Trim()), "is neither true nor false"),
             ColumnType.Object => (KindOf(cell) is JsonTokenType.StartObject ? cell : null, "is no JSON object"),
             ColumnType.Array => (KindOf(cell) is JsonTokenType.StartArray ? cell : null, "is no JSON array"),
@@ -68,22 +62,22 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
         return null;
     }
 
-    /// <summary>The column that a cell suggests. A number must keep its text, so <c>00600</c> is a string.</summary>
+    /// <summary>The column that a trimmed cell suggests. A time without an offset needs <c>--time-zone</c>.</summary>
     internal Column Propose(string name, string cell)
     {
-        cell = cell.Trim();
         var type = cell switch
         {
-            _ when NumberOf(cell) == cell.Replace(',', '.') => ColumnType.Number,
+            _ when _numbers.Suggests(cell) => ColumnType.Number,
             _ when bool.TryParse(cell, out _) => ColumnType.Boolean,
             ['{', ..] when KindOf(cell) is JsonTokenType.StartObject => ColumnType.Object,
             ['[', ..] when KindOf(cell) is JsonTokenType.StartArray => ColumnType.Array,
-            // The cell is a number with one of the two decimal marks. Propose a number, so that the validation of the
-            // file asks for --decimal, instead of silently making a column of text.
-            _ when mark is null && PointOrCommaNumber().IsMatch(cell) => ColumnType.Number,
             _ => ColumnType.Text,
         };
-        return type is ColumnType.Text && TimeOf(cell) is not null ? Column.Time(name) : new Column(name, type);
+        return
+            type is ColumnType.Text
+            && (TimeText.Convert(cell, out _) is null || (options.Zone is not null && CsvTimes.LooksLikeTime(cell)))
+            ? Column.Time(name)
+            : new Column(name, type);
     }
 
     /// <summary>The first token of text that is one JSON value; otherwise <see cref="JsonTokenType.None"/>.</summary>
@@ -112,36 +106,6 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
         }
     }
 
-    private string WhyNoNumber(string cell) =>
-        mark switch
-        {
-            null when PointOrCommaNumber().IsMatch(cell) =>
-                "can be read in two ways: say --decimal comma or --decimal point. Thousands must not be separated",
-            DecimalMark.Comma => "is no number such as 1234,5",
-            _ => "is no number such as 1234.5",
-        };
-
-    /// <summary>Converts a cell to a JSON number; null if it is none, or is ambiguous.</summary>
-    private string? NumberOf(string text)
-    {
-        // With a decimal comma, a point is never valid. Without --decimal, 1.234 is ambiguous in a file with
-        // semicolons, because such locales often separate thousands with points.
-        if (
-            mark is DecimalMark.Comma
-                ? text.Contains('.')
-                : mark is null && separator == ';' && Thousands().IsMatch(text)
-        )
-        {
-            return null;
-        }
-
-        text = mark is DecimalMark.Comma ? text.Replace(',', '.') : text;
-        return JsonNumber().IsMatch(text) ? text
-            : LooseNumber().Match(text) is { Success: true, Groups: var parts }
-                ? $"{parts[1]}{(parts[2].Length > 0 ? parts[2].Value : "0")}{parts[3]}"
-            : null;
-    }
-
     private static string? BooleanOf(string text) =>
         text.ToUpperInvariant() switch
         {
@@ -149,24 +113,4 @@ internal sealed partial class CsvValues(char separator, DecimalMark? mark)
             "FALSE" or "F" or "NO" or "0" => "false",
             _ => null,
         };
-
-    private static string? TimeOf(string text) => TimeText.Convert(text, out var time) is null ? $"\"{time}\"" : null;
-
-    /// <summary>Matches a valid JSON number whose exponent is at most 400.</summary>
-    [GeneratedRegex(@"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?0*([0-3]?[0-9]{1,2}|400))?\z")]
-    private static partial Regex JsonNumber();
-
-    /// <summary>
-    /// Matches a number that JSON does not allow, such as <c>+5</c>, <c>007</c> or <c>.5</c>. The groups are the minus
-    /// sign, the whole part without leading zeros, and the fraction.
-    /// </summary>
-    [GeneratedRegex(@"^(?:\+|(-))?(?=\.?[0-9])(?>0*)([0-9]*)(\.[0-9]+)?\z")]
-    private static partial Regex LooseNumber();
-
-    /// <summary>Matches a number such as <c>1.234</c>, whose point may separate thousands.</summary>
-    [GeneratedRegex(@"^[+-]?[1-9][0-9]{0,2}\.[0-9]{3}\z")]
-    private static partial Regex Thousands();
-
-    [GeneratedRegex(@"^-?(0|[1-9][0-9]*)[.,][0-9]+\z")]
-    private static partial Regex PointOrCommaNumber();
 }

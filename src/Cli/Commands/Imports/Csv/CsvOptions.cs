@@ -1,0 +1,40 @@
+using System.Text;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+internal enum GeneratedKeys
+{
+    Number,
+    Uuid,
+}
+
+internal enum CsvEscapes
+{
+    None,
+    Backslash,
+}
+
+/// <summary>
+/// The options of an import that only CSV has; <see cref="CsvOptionsOf"/> describes them. Null means that the user has
+/// not chosen, so a doubtful cell gets a warning or is rejected.
+/// </summary>
+internal sealed record CsvOptions
+{
+    internal string? Key { get; init; }
+    internal GeneratedKeys? Generated { get; init; }
+    internal bool HasUniqueKeys { get; init; }
+    internal bool Creates { get; init; }
+    internal Column[] Columns { get; init; } = [];
+    internal string[] Skipped { get; init; } = [];
+    internal bool Replaces { get; init; }
+    internal Encoding? Encoding { get; init; }
+    internal int? HeaderLine { get; init; }
+    internal char? Separator { get; init; }
+    internal CsvEscapes? Escapes { get; init; }
+    internal CsvGuard? Guard { get; init; }
+    internal string[] Nulls { get; init; } = [];
+    internal DecimalMark? Mark { get; init; }
+    internal TimeZoneInfo? Zone { get; init; }
+    internal DateOrder? DateOrder { get; init; }
+}
