@@ -122,6 +122,25 @@ public sealed class UndoTests : ClusterTests, IDisposable
     }
 
     [Fact]
+    public async Task Archive_serves_two_moments_and_a_time_that_it_lacks()
+    {
+        using var client = await ConnectAsync();
+        await RunAsync("put p/a right", "put p/b right");
+        var before = await NowAsync(client);
+        await RunAsync("put p/a wrong");
+        var after = await NowAsync(client);
+        await RunAsync("put p/b later");
+        await ArchivedStatusAsync(client);
+        string[] undo = ["--prefix", "p/", "--archive", _folder.Sub("backups"), "--to-time"];
+
+        var preview = await UndoAsync([.. undo, $"{DateTimeOffset.UtcNow.AddSeconds(59):O}"]);
+        await UndoAsync([.. undo, before, "--until-time", after, "--yes"]);
+
+        Assert.Equal(2, preview.GetProperty("unchanged").GetInt32());
+        Assert.Equal("p/a=right p/b=later", await RowsAsync(client.ListAsync(new(), cancellation: Token)));
+    }
+
+    [Fact]
     public async Task Shared_table_comes_back_unshared()
     {
         using var client = await ConnectAsync();

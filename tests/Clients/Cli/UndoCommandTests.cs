@@ -1,5 +1,7 @@
+using System.Text.Json;
 using RaftCluster.Cli;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Cli;
 
@@ -11,6 +13,8 @@ public sealed class UndoCommandTests
     [InlineData("--to-revision 1 --identity key.txt", "--identity needs --archive")]
     [InlineData("--to-revision 1 --history h", "--history needs --archive")]
     [InlineData("--to-revision 1 --scratch here", "--scratch needs --archive")]
+    [InlineData("--to-revision 5 --until-revision 4", "ends before it begins")]
+    [InlineData("--to-revision 5 --until-time 2999-01-01T00:00:00Z", "--until-time is in the future")]
     public async Task Option_that_can_have_no_effect_is_refused(string options, string error)
     {
         var prompt = new Prompt { Endpoints = $"http://127.0.0.1:{FreePorts.Find(1)[0]}" };
@@ -20,22 +24,29 @@ public sealed class UndoCommandTests
         Assert.Contains(error, prompt.Error, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Dropped_table_gets_its_indexes_back_and_a_dropped_index_is_named()
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Dropped_table_gets_its_indexes_back_and_a_dropped_index_is_named(bool wasInterrupted)
     {
         await using var node = await IndexedTable.StartAsync();
         await node.IndexAsync("i", unique: true, "s");
         await node.RowAsync("a", """{"s":"x"}""");
         var before = node.Store.Applied.Revision;
         await node.SendAsync("DELETE", "/v1/tables/t");
+        if (wasInterrupted)
+        {
+            await node.DefineAsync();
+        }
 
         await UndoAsync(node, before, ExitCodes.Ok);
 
         Assert.Equal("a", await node.KeysAsync("index=i"));
         Assert.Equal(409, (await node.RowAsync("b", """{"s":"x"}""")).Status);
+        before = node.Store.Applied.Revision;
         await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
         var prompt = await UndoAsync(node, before, ExitCodes.Ok);
         Assert.Contains("the index i does not come back", prompt.Out, StringComparison.Ordinal);
+        await UndoAsync(node, before, ExitCodes.Ok, "--with-indexes --yes");
+        Assert.Equal("a", await node.KeysAsync("index=i"));
     }
 
     [Fact]
@@ -71,10 +82,182 @@ public sealed class UndoCommandTests
         Assert.Equal((200, null), (row.Status, row["Raft-Lease"]));
     }
 
-    private static async Task<Prompt> UndoAsync(TestNode node, long revision, int exitCode)
+    [Theory]
+    [InlineData("", """a={"s":"ok","n":2} b={"s":"later","n":1} c={"s":"ok","n":1} e={"n":9} g={"n":2}""")]
+    [InlineData(
+        " --overwrite",
+        """a={"s":"ok","n":2} b={"s":"ok","n":1} c={"s":"ok","n":1} d={"s":"ok","n":1} e={"n":9}"""
+    )]
+    public async Task Only_the_mistake_is_reverted_and_later_changes_are_listed(string option, string rows)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        await WriteAsync("abcdeh", """{"s":"ok","n":1}""");
+        var before = node.Store.Applied.Revision;
+        await WriteAsync("ad", """{"s":"bad","n":1,"extra":1}""");
+        await WriteAsync("bfg", """{"s":"bad","n":0}""");
+        await WriteAsync("c", null);
+        var options = $"--until-revision {node.Store.Applied.Revision} --yes --json{option}";
+        await WriteAsync("a", """{"s":"bad","n":2,"extra":1}""");
+        await WriteAsync("b", """{"s":"later","n":0}""");
+        await WriteAsync("dh", null);
+        await WriteAsync("e", """{"n":9}""");
+        await WriteAsync("g", """{"n":2}""");
+
+        var result = JsonElement.Parse((await UndoAsync(node, before, ExitCodes.Ok, options)).Out);
+
+        Assert.Equal(rows, await RowsAsync(node));
+        Assert.Equal(
+            """[{"key":"b","deleted":false,"columns":["s"]},{"key":"d","deleted":true},{"key":"g","deleted":false}]""",
+            result.GetProperty("changedAgain").GetRawText()
+        );
+        var done = node.Store.Applied.Revision;
+        await UndoAsync(node, before, ExitCodes.Ok, options);
+        Assert.Equal(done, node.Store.Applied.Revision);
+
+        Task WriteAsync(string keys, string? json) =>
+            Task.WhenAll(
+                keys.Select(key => node.SendAsync(json is null ? "DELETE" : "PUT", $"/v1/tables/t/rows/{key}", json))
+            );
+    }
+
+    [Theory, InlineData("null"), InlineData("""{"a":null}"""), InlineData("[1.10]")]
+    public async Task Reverted_value_is_exact_and_a_later_expiry_stays(string value)
+    {
+        await using var node = await IndexedTable.StartAsync(
+            """,{"name":"x","type":"any","nullable":true,"default":7}"""
+        );
+        await node.RowAsync("a", $$"""{"x":{{value}}}""");
+        var (before, rows) = (node.Store.Applied.Revision, await RowsAsync(node));
+        await node.RowAsync("a", """{"x":{"b":1}}""");
+        var after = node.Store.Applied.Revision;
+        await node.SendAsync("PATCH", "/v1/tables/t/rows/a?ttl=1h");
+
+        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {after} --yes");
+
+        Assert.Equal(rows, await RowsAsync(node));
+        Assert.NotNull((await node.GetAsync("/v1/tables/t/rows/a"))["Raft-Lease"]);
+    }
+
+    [Fact]
+    public async Task Busy_row_is_reverted_and_loses_no_write()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"s":"ok","n":0}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", """{"s":"bad","n":0}""");
+
+        var undo = UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 1} --yes");
+        var added = 0;
+        for (; !undo.IsCompleted; added++)
+        {
+            await node.TransactAsync("""{"op":"add","table":"t","key":"a","column":"n","by":1}""");
+        }
+
+        await undo;
+        Assert.Equal("a", await node.KeysAsync($"where=s:eq:ok&where=n:eq:{added}"));
+    }
+
+    [Fact]
+    public async Task Preview_names_taken_values_and_subscriptions()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.SendAsync("PUT", "/v1/subscriptions/mail", """{"table":"t"}""");
+        await node.IndexAsync("i", unique: true, "n");
+        await node.FillAsync("k", 4, static at => $$"""{"n":{{at}}}""");
+        var before = node.Store.Applied.Revision;
+        await node.FillAsync("k", 4, static at => $$"""{"n":{{(at < 2 ? at - 1 : 5 - at)}}}""");
+        await node.RowAsync("other", """{"n":1.0}""");
+        var rows = await RowsAsync(node);
+
+        var result = JsonElement.Parse(
+            (await UndoAsync(node, before, ExitCodes.Ok, "--overwrite --prefix k --json")).Out
+        );
+
+        Assert.Equal(
+            ["k0000", "k0001"],
+            result.GetProperty("rejected").EnumerateArray().Select(static row => row.GetProperty("key").GetString())
+        );
+        Assert.Contains("subscription mail", result.GetProperty("notes")[0].GetString(), StringComparison.Ordinal);
+        Assert.Equal(rows, await RowsAsync(node));
+    }
+
+    [Fact, Long]
+    public async Task Rows_of_two_homes_are_imported_and_reverted_at_one_site()
+    {
+        await using var eu = await TestSites.StartAsync("eu");
+        await using var us = await TestSites.StartAsync("us");
+        await TestSites.ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","u":"us"}}""", eu, us);
+        var before = await ImportAsync(1, "e1", "e2", "u1", "u2", "u3");
+        var rows = await RowsAsync(eu);
+        var after = await ImportAsync(2, "e1", "e2", "u1", "u2", "u3", "u4");
+
+        await UndoAsync(eu, before, ExitCodes.Ok, $"--until-revision {after} --yes --timeout 2m");
+
+        Assert.Equal(rows, await RowsAsync(us));
+
+        async Task<long> ImportAsync(int n, params string[] keys)
+        {
+            var csv = "key,value" + string.Concat(keys.Select(key => $"\n{key},{{\"n\":{n}}}"));
+            var prompt = new Prompt { Endpoints = eu.Self.Url.AbsoluteUri, Input = csv };
+            Assert.True(
+                await prompt.RunAsync("import - --format csv --table t --timeout 2m".Split(' ')) == 0,
+                prompt.Error
+            );
+            return eu.Store.Applied.Revision;
+        }
+    }
+
+    [Theory, Long]
+    [
+        InlineData("shift", false),
+        InlineData("rotation", true),
+        InlineData("shuffle", false),
+        InlineData("shuffle", true)
+    ]
+    public async Task More_unique_values_than_a_transaction_holds_come_back(string mistake, bool namesEnd)
+    {
+        const int Count = 1_100;
+        await using var node = await IndexedTable.StartAsync();
+        await node.FillAsync("k", Count, static at => $$"""{"s":"{{at}}","n":{{at}}}""");
+        var (before, rows) = (node.Store.Applied.Revision, await RowsAsync(node));
+        var texts = Enumerable.Range(0, Count).ToArray();
+        new Random(1).Shuffle(texts.AsSpan(0, mistake is "shuffle" ? Count : 0));
+        await node.FillAsync(
+            "k",
+            Count,
+            at => $$"""{"s":"{{texts[at]}}","n":{{(mistake is "shift" ? at - 1 : (at + 1) % Count)}}}"""
+        );
+        await node.IndexAsync("n", unique: true, "n");
+        await node.IndexAsync("s", unique: true, "s");
+        await node.FinishAsync();
+
+        await UndoAsync(
+            node,
+            before,
+            ExitCodes.Ok,
+            namesEnd ? $"--until-revision {before + 2} --yes" : "--overwrite --yes"
+        );
+
+        Assert.Equal(rows, await RowsAsync(node));
+    }
+
+    private static async Task<string> RowsAsync(TestNode node) =>
+        string.Join(
+            ' ',
+            from row in (await node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items").EnumerateArray()
+            select $"{row.GetProperty("key")}={row.GetProperty("value")}"
+        );
+
+    private static async Task<Prompt> UndoAsync(
+        TestNode node,
+        long revision,
+        int exitCode,
+        string options = "--overwrite --yes"
+    )
     {
         var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
-        var actual = await prompt.RunAsync($"undo --table t --to-revision {revision} --overwrite --yes".Split(' '));
+        var actual = await prompt.RunAsync($"undo --table t --to-revision {revision} {options}".Split(' '));
         Assert.True(actual == exitCode, $"{actual}: {prompt.Error}");
         return prompt;
     }

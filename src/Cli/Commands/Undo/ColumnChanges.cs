@@ -1,5 +1,3 @@
-using System.Text;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -10,8 +8,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class ColumnChanges
 {
-    private static readonly JsonDocumentOptions _deep = new() { MaxDepth = 256 };
-
     private readonly Column[] _now;
     private readonly Dictionary<string, Column> _then;
     private readonly Column[] _added;
@@ -37,6 +33,9 @@ internal sealed class ColumnChanges
     /// <summary>A new column that needs a value, which no earlier row has; null if there is none.</summary>
     internal string? Unfillable => Array.Find(_added, column => column is { Nullable: false, Default: null })?.Name;
 
+    /// <summary>Whether an earlier row's member has a place now. A table without columns has one for any.</summary>
+    internal bool IsInBoth(string name) => (_then.Count == 0 || _then.ContainsKey(name)) && !_dropped.Contains(name);
+
     /// <summary>One line for each kind of difference.</summary>
     internal IEnumerable<string> Describe() =>
         new (string Verb, string[] Names, string Effect)[]
@@ -59,20 +58,8 @@ internal sealed class ColumnChanges
             return row.Value;
         }
 
-        var (earlier, newer) = (MembersOf(row), present is null ? [] : MembersOf(present));
-        var members = _now.Select(column =>
-            (_then.ContainsKey(column.Name) ? earlier : newer).GetValueOrDefault(column.Name)
-        );
-        return Encoding.UTF8.GetBytes($"{{{string.Join(',', members.OfType<string>())}}}");
-    }
-
-    /// <summary>
-    /// Maps each member's name to its original text, <c>"name":value</c>, so that numbers keep their digits and strings
-    /// their escapes.
-    /// </summary>
-    private static Dictionary<string, string> MembersOf(Row row)
-    {
-        using var json = JsonDocument.Parse(row.Value, _deep);
-        return json.RootElement.EnumerateObject().ToDictionary(member => member.Name, member => member.ToString());
+        var (earlier, newer) = (new RowColumns(row.Value), new RowColumns(present?.Value));
+        Array.ForEach(_added, column => earlier[column.Name] = newer[column.Name]);
+        return earlier.ToJson(_now.Select(column => column.Name));
     }
 }

@@ -12,6 +12,7 @@ internal static class UndoCommand
 {
     private const string ToTime = "--to-time";
     private const string ToRevision = "--to-revision";
+    private const string History = "--history";
 
     /// <summary>How far the cluster's clock may be ahead of this one. A wrong time zone is further off.</summary>
     private static readonly TimeSpan _clockTolerance = TimeSpan.FromMinutes(1);
@@ -30,11 +31,26 @@ internal static class UndoCommand
         };
         var overwrite = new Option<bool>("--overwrite")
         {
-            Description = "Also replaces the rows that were changed since. Rows with new keys always stay.",
+            Description = "Also replaces what was changed since. Rows with newer keys always stay.",
         };
         var leased = new Option<bool>("--with-leased")
         {
             Description = "Also brings back the rows that had a lease or a ttl: from now on they stay.",
+        };
+        var indexes = new Option<bool>("--with-indexes")
+        {
+            Description = "Also creates the indexes again that were dropped since, while the table stayed.",
+        };
+        var untilRevision = new Option<long?>("--until-revision")
+        {
+            Description =
+                "The mistake's last revision. Reverts only the changes up to it, column by column, "
+                + "and deletes its inserts.",
+            HelpName = "revision",
+        };
+        var untilTime = new Option<DateTimeOffset?>("--until-time")
+        {
+            Description = "The same, with the time at which the mistake had ended.",
         };
         var yes = new Option<bool>("--yes") { Description = "Writes the rows. Without it, nothing changes." };
         var archive = new Option<string?>("--archive")
@@ -57,13 +73,20 @@ internal static class UndoCommand
             prefix,
             overwrite,
             leased,
+            indexes,
             yes,
             archive,
             scratch,
         };
         var archiveOptions = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
+        var until = new MomentOptionsOf(command, untilRevision, untilTime);
         command.Validators.Add(result =>
         {
+            if (result.Given(untilRevision) < 1)
+            {
+                result.AddError($"{untilRevision.Name} is a revision, from 1.");
+            }
+
             if (result.GetResult(table) is null && result.GetResult(prefix) is null)
             {
                 result.AddError("Name the rows with --table, --prefix or both.");
@@ -104,15 +127,18 @@ internal static class UndoCommand
                 WithLeased: parsed.GetValue(leased),
                 SkipsRejected: false
             );
-            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes));
+            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes));
             DateTimeOffset? time = Measures.TryReadMoment(parsed.GetValue<string?>(ToTime) ?? "", out var at)
                 ? at
                 : null;
             var revision = ReadRevision(parsed.GetValue<string?>(ToRevision));
             var now = terminal.Time.GetUtcNow();
-            if (time > now + _clockTolerance)
+            var (endRevision, endTime) = (parsed.GetValue(untilRevision), parsed.GetValue(untilTime));
+            RequireOrder(endTime < time || endRevision < revision);
+            if ((endTime ?? time) > now + _clockTolerance)
             {
-                var message = $"{ToTime} is in the future: it is {time:u}, and now is {now:u}";
+                var name = endTime is null ? ToTime : untilTime.Name;
+                var message = $"{name} is in the future: it is {endTime ?? time:u}, and now is {now:u}";
                 return context.Fail(ExitCodes.Usage, "usage", message, "Check its time zone.");
             }
 
@@ -126,19 +152,69 @@ internal static class UndoCommand
                     .FirstOrDefault(name => name is not (ToTime or ToRevision));
                 unused ??= parsed.GetValue(scratch) is null ? null : scratch.Name;
                 return unused is null
-                    ? await FromHistoryAsync(context, live, run, time, revision)
+                    ? await FromHistoryAsync(context, live, run, time, revision, until)
                     : context.Fail(ExitCodes.Usage, "usage", $"{unused} needs {archive.Name}");
             }
 
-            // The user may have left out the seconds, which the restore requires. So pass the time in full.
-            var arguments = archiveOptions
-                .ToArguments(parsed)
-                .Select(word => word.StartsWith(ToTime, StringComparison.Ordinal) ? $"{ToTime}={time:O}" : word);
-            return await ScratchNode.RunAsync(
-                context,
-                parsed.GetValue(scratch),
-                [ArchiveOptions.ToArgument(location), .. arguments],
-                restored => run.RunAsync(restored, revision: null)
+            string[] Without(params string[] names) =>
+                [
+                    ArchiveOptions.ToArgument(location),
+                    .. archiveOptions.ToArguments(parsed).Where(word => !names.Contains(word.Split('=')[0])),
+                ];
+
+            Task<int> RestoreAsync(long? toRevision, DateTimeOffset? toTime, Func<UndoSource, Task<int>> read) =>
+                ScratchNode.RunAsync(
+                    context,
+                    parsed.GetValue(scratch),
+                    [
+                        .. Without(ToTime, ToRevision),
+                        toTime is null ? $"{ToRevision}={toRevision}" : $"{ToTime}={toTime:O}",
+                    ],
+                    async restored => await read(await run.OpenAsync(restored))
+                );
+
+            if (endRevision is not null || endTime is not null)
+            {
+                // Both moments must be exact: from an earlier backup on, good writes would count as the mistake.
+                return await RestoreAsync(
+                    revision,
+                    time,
+                    before =>
+                        RestoreAsync(endRevision, endTime, after => BetweenArchivesAsync(context, run, before, after))
+                );
+            }
+
+            var reached = time is { } wanted
+                ? await ScratchNode.LastMomentAsync(
+                    context,
+                    Without(ToTime, History, "--identity"),
+                    parsed.GetValue<string?>(History),
+                    wanted
+                )
+                : time;
+            var note = reached < time ? $"the archive lacks that time, so the rows are those of {reached:u}" : null;
+            return await RestoreAsync(revision, reached, before => run.RunAsync(before, after: null, note));
+        }
+    }
+
+    private static async Task<int> BetweenArchivesAsync(
+        CommandContext context,
+        UndoRun run,
+        UndoSource before,
+        UndoSource after
+    )
+    {
+        var first = await before.Cluster.GetStatusAsync(context.Cancellation);
+        RequireOrder((await after.Cluster.GetStatusAsync(context.Cancellation)).Revision < first.Revision);
+        return await run.RunAsync(before, after);
+    }
+
+    private static void RequireOrder(bool isReversed)
+    {
+        if (isReversed)
+        {
+            throw new ArgumentException(
+                "The mistake ends before it begins: --until-time or --until-revision names the later moment."
             );
         }
     }
@@ -148,13 +224,19 @@ internal static class UndoCommand
         RaftClusterClient live,
         UndoRun run,
         DateTimeOffset? time,
-        long? revision
+        long? revision,
+        MomentOptionsOf until
     )
     {
         try
         {
             revision ??= await live.Tables.GetRevisionAtAsync(time!.Value, context.Cancellation);
-            return await run.RunAsync(live, revision);
+            var end = await until.RevisionAsync(context, live);
+            RequireOrder(end < revision);
+            return await run.RunAsync(
+                await run.OpenAsync(live, revision),
+                end is null ? null : await run.OpenAsync(live, end)
+            );
         }
         catch (RaftClusterException old) when (old.Code is "compacted")
         {

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Text.Json;
 using RaftCluster.Cli.Up;
 using RaftCluster.Client;
 using RaftCluster.Shared;
@@ -95,7 +96,45 @@ internal static class ScratchNode
         }
     }
 
-    private static async Task<int> WhileRunningAsync(ProcessStartInfo start, Func<Process, Task<int>> work)
+    /// <summary>
+    /// Returns the last moment up to a time that an archive can restore. Without one, or if the archive can't be
+    /// listed, it returns the time itself, and the restore reports the cause.
+    /// </summary>
+    internal static async Task<DateTimeOffset> LastMomentAsync(
+        CommandContext context,
+        IEnumerable<string> archive,
+        string? history,
+        DateTimeOffset time
+    )
+    {
+        try
+        {
+            var start = NodeProgram.Find().Start(["backup", "list", .. archive, "--json"]);
+            start.RedirectStandardOutput = start.RedirectStandardError = true;
+            var output = await WhileRunningAsync(
+                start,
+                list =>
+                    Task.WhenAll(
+                        list.StandardOutput.ReadToEndAsync(context.Cancellation),
+                        list.StandardError.ReadToEndAsync(context.Cancellation)
+                    )
+            );
+            var moments =
+                from each in JsonElement.Parse(output[0]).GetProperty("histories").EnumerateArray()
+                where history is null || each.GetProperty("name").ValueEquals(history)
+                from range in each.GetProperty("ranges").EnumerateArray()
+                where range.GetProperty("fromTime").GetDateTimeOffset() <= time
+                let end = range.GetProperty("toTime").GetDateTimeOffset()
+                select end < time ? end : time;
+            return moments.DefaultIfEmpty(time).Max();
+        }
+        catch (Exception failed) when (failed is JsonException or Win32Exception or UpRejectedException)
+        {
+            return time;
+        }
+    }
+
+    private static async Task<T> WhileRunningAsync<T>(ProcessStartInfo start, Func<Process, Task<T>> work)
     {
         using var process = Process.Start(start)!;
         try

@@ -1,0 +1,144 @@
+using System.Collections.Concurrent;
+using System.Text.Json;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// Collects and prints the result of <c>raftctl undo</c>. Only the results of writes arrive concurrently.
+/// </summary>
+internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource? after, bool writes)
+{
+    private const int ShownKeys = 10;
+    private const int ShownLines = 100;
+
+    private readonly List<string> _shownKeys = [];
+    private long _written;
+
+    internal required bool WasDropped { get; init; }
+
+    internal long Missing { get; set; }
+
+    internal long Changed { get; set; }
+
+    internal long Inserted { get; set; }
+
+    internal long Unchanged { get; set; }
+
+    internal long Newer { get; set; }
+
+    internal long Leased { get; set; }
+
+    internal long Planned { get; private set; }
+
+    internal List<string> Notes { get; } = [];
+
+    internal List<LaterChange> ChangedAgain { get; } = [];
+
+    internal ConcurrentQueue<RejectedRow> Rejected { get; } = new();
+
+    internal static string Shown(string key) => RowText.Shortened(RowText.Escaped(key), max: 100);
+
+    internal void CountWritten(int rows) => Interlocked.Add(ref _written, rows);
+
+    internal void CountPlanned(string key)
+    {
+        if (Planned++ < ShownKeys)
+        {
+            _shownKeys.Add(Shown(key));
+        }
+    }
+
+    internal async Task PrintAsync(CommandContext context)
+    {
+        var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();
+        if (context.Json)
+        {
+            var result = new UndoLine(
+                plan.Table!,
+                before.Revision,
+                WasDropped,
+                Missing,
+                Changed,
+                Unchanged,
+                Newer,
+                Leased,
+                _written,
+                Notes,
+                after?.Revision,
+                after is null ? null : Inserted,
+                after is null ? null : ChangedAgain,
+                rejected.Count == 0 ? null : rejected
+            );
+            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(result, CliJson.Default.UndoLine));
+            return;
+        }
+
+        var are = writes ? "are" : "would be";
+        var fate = plan.KeepsExisting ? "stay (--overwrite replaces them)" : $"{are} replaced";
+        string[] changes = after is null
+            ? [$"  {Changed} were changed, and {fate}", $"  {Unchanged} are the same and {Newer} are new, and stay"]
+            : [$"  {Changed} were changed, and {are} reverted", $"  {Inserted} were inserted, and {are} deleted"];
+        var span = after?.Revision is { } end ? $"after {before.Name} up to {end}" : "in the archive";
+        var more = Planned > ShownKeys ? $", and {Planned - ShownKeys} more" : "";
+        string?[] lines =
+        [
+            after is null
+                ? $"{plan.Table}, compared with {before.Name}:"
+                : $"{plan.Table}, the changes {span}:",
+            WasDropped ? $"  the table was dropped, and {(writes ? "is" : "would be")} created again" : null,
+            .. Notes.Select(note => $"  {note}"),
+            $"  {Missing} rows are gone, and {are} brought back",
+            .. changes,
+            Leased > 0 ? $"  {Leased} had a lease or a ttl, and are left out (--with-leased includes them)" : null,
+            .. Listed(ChangedAgain, $"were changed again since, and those changes {fate}"),
+            .. Listed(rejected, "can't be written"),
+            Planned > 0
+                ? $"keys: {string.Join(", ", _shownKeys)}{more}"
+                : null,
+            writes ? $"{_written} rows written" : "Nothing was written: add --yes to do it.",
+        ];
+        foreach (var line in lines.OfType<string>())
+        {
+            await context.Terminal.Out.WriteLineAsync(line);
+        }
+    }
+
+    private static string?[] Listed<T>(List<T> rows, string predicate) =>
+        [
+            rows.Count > 0 ? $"  {rows.Count} {predicate}:" : null,
+            .. rows.Take(ShownLines).Select(static row => RowText.Printable($"    {row}")),
+            rows.Count > ShownLines ? $"    and {rows.Count - ShownLines} more, which --json lists" : null,
+        ];
+}
+
+/// <summary>
+/// A change after the mistake to something that the mistake had changed. No columns mean the whole row.
+/// </summary>
+internal sealed record LaterChange(string Key, bool Deleted = false, IReadOnlyList<string>? Columns = null)
+{
+    public override string ToString() =>
+        $"{UndoReport.Shown(Key)}: {(Deleted ? "deleted" : string.Join(", ", Columns ?? ["written"]))}";
+}
+
+internal sealed record RejectedRow(string Key, string Reason)
+{
+    public override string ToString() => $"{UndoReport.Shown(Key)}: {Reason}";
+}
+
+/// <summary>The output of <c>undo --json</c>. The revisions are null for an archive.</summary>
+internal sealed record UndoLine(
+    string Table,
+    long? Revision,
+    bool WasDropped,
+    long Missing,
+    long Changed,
+    long Unchanged,
+    long Newer,
+    long Leased,
+    long Written,
+    IReadOnlyList<string> Notes,
+    long? UntilRevision,
+    long? Inserted,
+    IReadOnlyList<LaterChange>? ChangedAgain,
+    IReadOnlyList<RejectedRow>? Rejected
+);

@@ -1,0 +1,333 @@
+using System.Runtime.CompilerServices;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// The work of <c>raftctl undo</c>. It brings back the table and its indexes, and lists the earlier rows beside the
+/// live ones. <see cref="UndoRules"/> decides on each key, and <see cref="UndoWriter"/> writes.
+/// </summary>
+/// <param name="context">The command.</param>
+/// <param name="live">The live cluster.</param>
+/// <param name="plan">The rows, and whether changed ones stay.</param>
+/// <param name="writes">False to only show what would be written.</param>
+/// <param name="withIndexes">Whether indexes come back that may have been dropped on purpose.</param>
+internal sealed class UndoRun(
+    CommandContext context,
+    RaftClusterClient live,
+    ImportPlan plan,
+    bool writes,
+    bool withIndexes
+)
+{
+    private string Table => plan.Table!;
+
+    internal Task<UndoSource> OpenAsync(RaftClusterClient cluster, long? revision = null) =>
+        UndoSource.OpenAsync(cluster, revision, plan, context.Cancellation);
+
+    /// <summary>Runs it, and prints the result.</summary>
+    /// <param name="before">The table before the mistake.</param>
+    /// <param name="after">The table after it; null if the user has not named its end.</param>
+    /// <param name="note">A line for the report.</param>
+    internal async Task<int> RunAsync(UndoSource before, UndoSource? after, string? note = null)
+    {
+        var now = await OpenAsync(live);
+        if (Refuse(before, after, now.Definition) is { } exitCode)
+        {
+            return exitCode;
+        }
+
+        var table = now.Definition ?? before.Definition!;
+        var columns = new ColumnChanges(before.Definition!, table);
+        var report = new UndoReport(plan, before, after, writes) { WasDropped = now.Definition is null };
+        report.Notes.AddRange(note is null ? [] : [note]);
+        report.Notes.AddRange(report.WasDropped ? DescribeLosses(table) : columns.Describe());
+        if (now.Definition is { Sites.Count: > 0, Home: null })
+        {
+            report.Notes.Add(
+                "the table is shared: undo at one site only, or sums count twice. "
+                    + "Writes that have not arrived here may lose"
+            );
+        }
+
+        var indexes = await ChooseIndexesAsync(before, after, now, report);
+        if (report.WasDropped && writes)
+        {
+            // The indexes come before the rows, so that no client can take a unique value a second time.
+            var ifAbsent = new WriteOptions { When = Precondition.Absent };
+            _ = await live.Tables.ReplaceAsync(Table, Unshared(table), ifAbsent, context.Cancellation);
+            foreach (var index in indexes)
+            {
+                _ = await EnsureAsync(index);
+            }
+        }
+
+        var steps = Steps(before, after, now, new UndoRules(plan, table, columns, report), report);
+        var writer = new UndoWriter(
+            context,
+            now,
+            table,
+            report,
+            isConditional: plan.KeepsExisting || after is not null
+        );
+        await (writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
+
+        // In a table that exists they come last, because the mistake's rows may have duplicates.
+        var failure = report.WasDropped
+            ? null
+            : await RestoreIndexesAsync(indexes, report, isAsked: withIndexes || after is not null);
+        await NoteSubscriptionsAsync(report);
+        await report.PrintAsync(context);
+        if (writes && report.Rejected.TryPeek(out var first))
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "rows-rejected",
+                $"{report.Rejected.Count} rows do not fit the table as it is now, such as {first}",
+                "The others were written. Remove the cause, and run this again."
+            );
+        }
+
+        return failure is null
+            ? ExitCodes.Ok
+            : context.Fail(
+                ExitCodes.Rejected,
+                "index-failed",
+                failure,
+                "The rows were written. Remove the cause, and run this again."
+            );
+    }
+
+    /// <summary>Reports why the undo can't run, and returns the exit code; null if it can.</summary>
+    private int? Refuse(UndoSource before, UndoSource? after, TableDefinition? existing)
+    {
+        if (before.Definition is not { } definition)
+        {
+            return context.Fail(
+                ExitCodes.NotFound,
+                "table-absent",
+                $"there was no table {Table} then",
+                "Name a moment before the mistake."
+            );
+        }
+
+        if (after?.Definition is not null && existing is null)
+        {
+            return context.Fail(
+                ExitCodes.NotFound,
+                "table-absent",
+                $"{Table} was dropped after the mistake",
+                "Undo that drop first."
+            );
+        }
+
+        if (
+            (definition.Leaderless ?? existing?.Leaderless) is not null
+            && (before.Revision is not null || after is not null)
+        )
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "no-history",
+                $"{Table} has no leader, and so no history",
+                "--archive reads its rows from backups, without --until-time or --until-revision."
+            );
+        }
+
+        if (new ColumnChanges(definition, existing ?? definition).Unfillable is { } required)
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "table-conflict",
+                $"{Table} has a new required column, {required}, for which the earlier rows have no value",
+                "Give that column a default, make it nullable or drop it. Nothing was written."
+            );
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns the missing indexes that the mistake has cost, and names the other missing ones.</summary>
+    private async Task<List<IndexInfo>> ChooseIndexesAsync(
+        UndoSource before,
+        UndoSource? after,
+        UndoSource now,
+        UndoReport report
+    )
+    {
+        List<IndexInfo> lost = [];
+        foreach (var index in before.Indexes)
+        {
+            var present = now.Indexes.FirstOrDefault(other => other.Name == index.Name);
+            if (present?.State is IndexState.Ready)
+            {
+                continue;
+            }
+
+            var isLost =
+                withIndexes
+                || (
+                    after?.Indexes.All(other => other.Name != index.Name)
+                    ?? await WasDroppedAsync(before.Definition!, now.Definition)
+                );
+            if (isLost && index.State is IndexState.Ready)
+            {
+                lost.Add(index);
+            }
+            else if (present is null)
+            {
+                var remedy = index.State is IndexState.Ready ? "--with-indexes" : "'raftctl index create'";
+                report.Notes.Add($"the index {index.Name} does not come back: {remedy} makes it");
+            }
+        }
+
+        return lost;
+    }
+
+    /// <summary>
+    /// Whether the table is gone, or was created again with the same columns: by an undo that was interrupted, or by a
+    /// service at its start.
+    /// </summary>
+    private async Task<bool> WasDroppedAsync(TableDefinition earlier, TableDefinition? existing)
+    {
+        try
+        {
+            var version = existing;
+            while (version?.Revision is { } revision && revision != earlier.Revision)
+            {
+                var previous =
+                    revision > 1 ? await live.Tables.GetAtAsync(Table, revision - 1, context.Cancellation) : null;
+                if (previous is null)
+                {
+                    return !new ColumnChanges(earlier, version).Describe().Any();
+                }
+
+                version = previous;
+            }
+
+            return existing is null;
+        }
+        catch (RaftClusterException old) when (old.Code is "compacted")
+        {
+            // An undo that was interrupted before its last index has written no row.
+            return existing?.Rows == 0;
+        }
+    }
+
+    /// <summary>Returns the failure that decides the exit code, or null.</summary>
+    private async Task<string?> RestoreIndexesAsync(List<IndexInfo> indexes, UndoReport report, bool isAsked)
+    {
+        string? failure = null;
+        foreach (var index in indexes)
+        {
+            try
+            {
+                _ = writes ? await EnsureAsync(index) : null;
+                report.Notes.Add($"the index {index.Name} {(writes ? "is" : "would be")} created again");
+            }
+            catch (RaftClusterException unfit)
+                when (unfit is not (ClusterUnavailableException or OutcomeUnknownException))
+            {
+                // A failed build is always an error. But a token that may only write rows can still undo them.
+                report.Notes.Add($"the index {index.Name} does not come back: {RowText.Printable(unfit.Message)}");
+                failure ??= isAsked || unfit.Problem is null ? report.Notes[^1] : null;
+            }
+        }
+
+        return failure;
+    }
+
+    private Task<IndexInfo> EnsureAsync(IndexInfo index) =>
+        live.Table(Table)
+            .Indexes.EnsureAsync(index.Name, new(index.Columns) { Unique = index.Unique }, context.Cancellation);
+
+    private async Task NoteSubscriptionsAsync(UndoReport report)
+    {
+        try
+        {
+            var all = report.Planned > 0 ? await live.Subscriptions.ListAsync(context.Cancellation) : [];
+            report.Notes.AddRange(
+                from each in all
+                let prefix = each.Definition.Prefix ?? ""
+                where (each.Definition.Table ?? Table) == Table
+                where
+                    prefix.StartsWith(plan.Prefix, StringComparison.Ordinal)
+                    || plan.Prefix.StartsWith(prefix, StringComparison.Ordinal)
+                select $"the subscription {each.Name} sees these writes, and a row that comes back as an insert"
+            );
+        }
+        catch (RaftClusterException)
+        {
+            // An undo needs no right to list subscriptions, and nodes of earlier releases have none.
+        }
+    }
+
+    /// <summary>
+    /// Returns a definition without its sharing. The other sites may have continued without this one, and would take
+    /// the recreated table for a different table of the same name.
+    /// </summary>
+    private static TableDefinition Unshared(TableDefinition definition)
+    {
+        var alone = definition with { Revision = null, Sites = null, Home = null };
+        return alone.Leaderless is not null || alone.Conflicts is ConflictRule.Merge
+            ? alone
+            : alone with
+            {
+                Conflicts = null,
+                Columns = alone.Columns is { } all ? [.. all.Select(column => column with { Merge = null })] : null,
+            };
+    }
+
+    /// <summary>What a dropped table does not get back.</summary>
+    private IEnumerable<string> DescribeLosses(TableDefinition definition)
+    {
+        if (definition.Sites is { Count: > 0 } sites)
+        {
+            yield return $"it was shared by {string.Join(", ", sites)}, and comes back unshared: "
+                + $"'raftctl table share {Table} --with SITE' shares it";
+        }
+    }
+
+    /// <summary>Joins the listings by their keys, and yields the writes that the rules decide on.</summary>
+    private static async IAsyncEnumerable<UndoStep> Steps(
+        UndoSource before,
+        UndoSource? after,
+        UndoSource now,
+        UndoRules rules,
+        UndoReport report,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
+    {
+        await using var right = before.List().GetAsyncEnumerator(cancellation);
+        await using var wrong = (after?.List() ?? AsyncEnumerable.Empty<Row>()).GetAsyncEnumerator(cancellation);
+        await using var present = now.List().GetAsyncEnumerator(cancellation);
+        IAsyncEnumerator<Row>[] listings = [right, wrong, present];
+        Row?[] heads = [await NextAsync(right), await NextAsync(wrong), await NextAsync(present)];
+        while (heads.Aggregate(First)?.Key is { } key)
+        {
+            var rows = new Row?[heads.Length];
+            for (var at = 0; at < heads.Length; at++)
+            {
+                if (heads[at]?.Key == key)
+                {
+                    rows[at] = heads[at];
+                    heads[at] = await NextAsync(listings[at]);
+                }
+            }
+
+            if ((after is null ? rules.Restore(rows[0], rows[2]) : rules.Revert(rows[0], rows[1], rows[2])) is { } step)
+            {
+                report.CountPlanned(key);
+                yield return step;
+            }
+        }
+
+        static async ValueTask<Row?> NextAsync(IAsyncEnumerator<Row> rows) =>
+            await rows.MoveNextAsync() ? rows.Current : null;
+    }
+
+    private static Row? First(Row? one, Row? other) =>
+        one is null || other is null || one.Key == other.Key ? one ?? other
+        : KeyText.ToBytes(one.Key).AsSpan().SequenceCompareTo(KeyText.ToBytes(other.Key)) < 0 ? one
+        : other;
+}

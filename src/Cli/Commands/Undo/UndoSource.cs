@@ -1,0 +1,58 @@
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>A table at one moment: in the live cluster, in its history, or in a restored archive.</summary>
+/// <param name="Cluster">The cluster to read from.</param>
+/// <param name="Revision">The revision to read at; null for the newest.</param>
+/// <param name="Plan">Names the table and the prefix.</param>
+internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, ImportPlan Plan)
+{
+    /// <summary>Null if the table does not exist at this moment.</summary>
+    internal TableDefinition? Definition { get; private init; }
+
+    internal IReadOnlyList<IndexInfo> Indexes { get; private init; } = [];
+
+    internal string Name => Revision is { } at ? $"revision {at}" : "the archive";
+
+    internal static async Task<UndoSource> OpenAsync(
+        RaftClusterClient cluster,
+        long? revision,
+        ImportPlan plan,
+        CancellationToken cancellation
+    )
+    {
+        var source = new UndoSource(cluster, revision, plan)
+        {
+            Definition = revision is { } at
+                ? await cluster.Tables.GetAtAsync(plan.Table!, at, cancellation)
+                : await cluster.Tables.GetAsync(plan.Table!, cancellation: cancellation),
+        };
+        try
+        {
+            return source.Definition is { Columns: not null, Leaderless: null }
+                ? source with
+                {
+                    Indexes = await cluster
+                        .Table(plan.Table!)
+                        .Indexes.ListAsync(new() { Revision = revision }, cancellation),
+                }
+                : source;
+        }
+        catch (RaftClusterException older) when (older.Problem?.Status is 404)
+        {
+            // Nodes of earlier releases have no indexes.
+            return source;
+        }
+    }
+
+    /// <summary>Lists the rows in the order of their keys' bytes.</summary>
+    internal IAsyncEnumerable<Row> List()
+    {
+        var query = new RangeQuery { Prefix = Plan.Prefix.Length > 0 ? Plan.Prefix : null };
+        var options = new ReadOptions { Revision = Revision };
+        return Definition is null ? AsyncEnumerable.Empty<Row>()
+            : Plan.HasColumns ? Cluster.Table(Plan.Table!).ListAsync(query, options)
+            : Cluster.ListAsync(query, options);
+    }
+}

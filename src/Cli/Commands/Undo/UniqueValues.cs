@@ -1,0 +1,120 @@
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using System.Text.Json;
+using RaftCluster.Client;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// Finds the live rows that hold the unique values which an undo wants to give back. It asks the indexes, so that the
+/// node decides which values are equal, and rows outside the undo's prefix count too.
+/// </summary>
+internal sealed class UniqueValues(UndoSource live, CancellationToken cancellation)
+{
+    private readonly IndexInfo[] _indexes =
+    [
+        .. live.Indexes.Where(static index => index is { Unique: true, State: IndexState.Ready }),
+    ];
+
+    private readonly ConcurrentDictionary<(string Index, string Key), bool> _released = new();
+
+    internal static bool IsPlaceholder(JsonElement value, TableDefinition table, string key, string column) =>
+        PlaceholderOf(table, key, column) is { } placeholder && RowColumns.AreEqual(value, placeholder);
+
+    /// <summary>Whether a step that was passed to <see cref="FindHoldersAsync"/> gives that value up.</summary>
+    internal bool IsReleased((string Index, string Key) holder) => _released.ContainsKey(holder);
+
+    /// <summary>Returns the rows that are in a step's way, and records which values the step gives up.</summary>
+    internal async Task<List<(string Index, string Key)>> FindHoldersAsync(UndoStep step)
+    {
+        List<(string Index, string Key)> holders = [];
+        if (_indexes.Length == 0)
+        {
+            return holders;
+        }
+
+        var (present, target) = (new RowColumns(step.Present?.Value), new RowColumns(step.Target?.Value));
+        foreach (var index in _indexes.Where(index => !index.Columns.All(name => present.Agrees(target, name))))
+        {
+            if (step.Present is not null)
+            {
+                _released[(index.Name, step.Key)] = true;
+            }
+
+            if (
+                index.Columns.All(name => target[name].ValueKind is not (JsonValueKind.Null or JsonValueKind.Undefined))
+                && await FindHolderAsync(index, target, prefix: null) is { } holder
+                && holder != step.Key
+            )
+            {
+                holders.Add((index.Name, holder));
+            }
+        }
+
+        return holders;
+    }
+
+    /// <summary>Returns the patch that frees a row's unique values, by replacing them with placeholders.</summary>
+    internal UndoStep Vacating(UndoStep step)
+    {
+        var (row, target) = (new RowColumns(step.Present!.Value), new RowColumns(step.Target!.Value));
+        List<string> patched = [];
+        foreach (var name in _indexes.SelectMany(static index => index.Columns).Distinct())
+        {
+            if (!row.Agrees(target, name) && PlaceholderOf(live.Definition!, step.Key, name) is { } placeholder)
+            {
+                row[name] = placeholder;
+                patched.Add(name);
+            }
+        }
+
+        return step with
+        {
+            Target = step.Target with { Value = row.ToJson() },
+            Patched = patched,
+        };
+    }
+
+    // The value follows from the key, so that a repeated undo can tell it from a client's write.
+    private static JsonElement? PlaceholderOf(TableDefinition table, string key, string name)
+    {
+        var hash = BinaryPrimitives.ReadInt64LittleEndian(SHA256.HashData(KeyText.ToBytes(key))) >>> 14;
+        return table.Columns?.FirstOrDefault(column => column.Name == name) switch
+        {
+            { Format: Column.TimeFormat } => JsonElement.Parse(
+                $"\"{TimeText.Of(new DateTime(hash * TimeSpan.TicksPerMicrosecond, DateTimeKind.Utc))}\""
+            ),
+            { Type: ColumnType.Text } => JsonElement.Parse($"\"undo-{hash}\""),
+            { Type: ColumnType.Number } => JsonElement.Parse($"-{hash}"),
+            _ => null,
+        };
+    }
+
+    private async Task<string?> FindHolderAsync(IndexInfo index, RowColumns row, string? prefix)
+    {
+        var query = new RangeQuery
+        {
+            Index = index.Name,
+            Where = [.. index.Columns.Select(name => new Filter(name, Comparison.Equal, row[name].GetRawText()))],
+            Prefix = prefix,
+            KeysOnly = true,
+            Limit = 1,
+        };
+        try
+        {
+            var rows = live.Cluster.Table(live.Plan.Table!).ListAsync(query, cancellation: cancellation);
+            return (await rows.ToListAsync(cancellation)).FirstOrDefault()?.Key;
+        }
+        catch (RaftClusterException denied) when (denied.Code is "forbidden" && prefix is null)
+        {
+            return await FindHolderAsync(index, row, live.Plan.Prefix);
+        }
+        catch (Exception unfit) when (unfit is ArgumentException or RaftClusterException { Problem.Status: 400 or 414 })
+        {
+            // The value has an earlier type of its column, or is too long for a URL. The write will decide.
+            return null;
+        }
+    }
+}
