@@ -69,7 +69,7 @@ internal sealed partial class Call
             CountUse(_firstKeys ??= KeysInTarget(), _scanned, weight);
         }
 
-        if (weight > 0 || took >= RequestTop.AlwaysListed)
+        if (weight > 0 || RequestTop.IsNotable(took, _scanned))
         {
             ListIfSlow(took);
         }

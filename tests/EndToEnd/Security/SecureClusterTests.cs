@@ -240,7 +240,20 @@ public sealed class SecureClusterTests : IAsyncLifetime
         await RotateAsync(ExitCodes.Local, "cert", "false", "--folder", own);
         // Only the last step's file lacks the old token.
         await RotateAsync(ExitCodes.Local, "token", $"grep -q {Admin} {{files}}/* && {{ {install}; }}");
+        await DoctorSaysAsync("token rotate");
         await RotateAsync(ExitCodes.Ok, "token", install);
+        await RotateAsync(ExitCodes.Ok, "cert", install, "--folder", own);
+        await DoctorSaysAsync("cert rotate");
+        await RotateAsync(
+            ExitCodes.Local,
+            "cert",
+            $"rm {{files}}/node.key; {install}; false",
+            "--folder",
+            own,
+            "--finish"
+        );
+        Assert.Contains("can't start again", prompt.Error, StringComparison.Ordinal);
+        await DoctorSaysAsync("TLS files");
         await RotateAsync(ExitCodes.Ok, "cert", install, "--folder", own, "--finish");
 
         var lines = File.ReadAllLines(tokens);
@@ -249,6 +262,8 @@ public sealed class SecureClusterTests : IAsyncLifetime
         using var now = Client(lines[0]);
         var report = await now.GetNodeReportAsync(_nodes[0].Settings.Http, TestCluster.StartBound, Cancellation);
         Assert.Equal(2, report.Certificate!.TrustedAuthorities!.Count);
+        Assert.Empty(report.UnfinishedRotations!);
+        Assert.Null(report.Certificate.FilesProblem);
         Assert.Equal(report.Certificate.Authority, report.Certificate.TrustedAuthorities[0]);
         Assert.EndsWith(siteAuthority, File.ReadAllText(authority), StringComparison.Ordinal);
         Assert.Equal(File.ReadAllText(authority), File.ReadAllText(Path.Combine(Certificates, "ca.crt")));
@@ -256,6 +271,14 @@ public sealed class SecureClusterTests : IAsyncLifetime
         using var stale = Client(Admin);
         var rejected = await Assert.ThrowsAsync<RaftClusterException>(() => stale.WhoAmIAsync(Cancellation));
         Assert.Equal("unauthenticated", rejected.Code);
+
+        Task DoctorSaysAsync(string words) =>
+            Eventually.HoldsAsync(
+                words,
+                async () =>
+                    await prompt.RunAsync("doctor", "--json", "--ca", authority) > 0
+                    && prompt.Out.Contains(words, StringComparison.Ordinal)
+            );
 
         async Task RotateAsync(int code, string what, string exec, params string[] more) =>
             Assert.True(

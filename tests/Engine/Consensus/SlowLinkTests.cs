@@ -216,6 +216,14 @@ public sealed class SlowLinkTests
         }
 
         Assert.EndsWith("--election-timeout 1200ms", Assert.Single(log.Lines), StringComparison.Ordinal);
+
+        // The slow samples stay for a while, and are then forgotten.
+        var quick = TimeSpan.FromMilliseconds(1);
+        watch.Add(quick, isUsual: true);
+        Assert.Equal(TimeSpan.FromSeconds(2), watch.Recent.Read()!.High);
+        time.Advance(TimeSpan.FromSeconds(20));
+        watch.Add(quick, isUsual: true);
+        Assert.Equal(quick, watch.Recent.Read()!.MaxDuration);
     }
 
     [Fact]

@@ -17,9 +17,6 @@ internal sealed class RequestTop
     /// <summary>Each minute has this many more samples at the full share, so that a short burst is exact.</summary>
     private const int SpareSamples = 256;
 
-    /// <summary>A quicker request is listed only if it is sampled.</summary>
-    public static readonly TimeSpan AlwaysListed = TimeSpan.FromMilliseconds(10);
-
     private readonly Lock _gate = new();
     private readonly Queue<(long Minute, SlowRequest[] Slowest, BusyKey[] Busiest)> _past = new();
     private SlowestRequests _slowest = new();
@@ -28,6 +25,9 @@ internal sealed class RequestTop
 
     // The samples of this second; negative while spare ones are left.
     private int _samples = -SpareSamples;
+
+    /// <summary>Whether a request competes for the list even if it is not sampled.</summary>
+    public static bool IsNotable(TimeSpan took, long scanned) => took.TotalMilliseconds >= 50 || scanned >= 1000;
 
     /// <summary>Sets the time of the calls that follow, by a monotonic clock.</summary>
     public void Advance(TimeSpan now)
