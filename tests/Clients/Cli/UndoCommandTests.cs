@@ -242,6 +242,34 @@ public sealed class UndoCommandTests
         Assert.Equal(rows, await RowsAsync(node));
     }
 
+    [Fact]
+    public async Task Another_default_is_reverted_another_expiry_is_named_and_omitted_values_stay()
+    {
+        const string Table = "/v1/tables/t";
+        const string Paid = """{"name":"paid","type":"boolean","default":false}""";
+        const string Address = """{"name":"o","type":"object"}""";
+        const string Wide = $$"""{"columns":[{{Address}},{"name":"s","type":"string","nullable":true}]}""";
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, Wide);
+        await node.WriteAsync("PUT", $"{Table}/rows/a", """{"o":{"x":1},"s":"kept"}""");
+        await node.WriteAsync("PUT", $"{Table}/rows/b", """{"o":{}}""");
+        await node.WriteAsync("PUT", $"{Table}/rows/c?ttl=1h", """{"o":{}}""");
+        await node.WriteAsync("PUT", $"{Table}/columns/paid", """{"type":"boolean","default":true}""");
+        var before = node.Store.Applied.Revision;
+        await node.WriteAsync("DELETE", $"{Table}/columns/paid");
+        await node.WriteAsync("PUT", $"{Table}/columns/paid", """{"type":"boolean","default":false}""");
+        await node.WriteAsync("PATCH", $"{Table}/rows/a", """{"o":{"x":2}}""");
+        await node.WriteAsync("PATCH", $"{Table}/rows/c?ttl=30m");
+        var end = node.Store.Applied.Revision;
+        await node.WriteAsync("PUT", Table, $$"""{"columns":[{{Address}},{{Paid}}]}""");
+
+        var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {end} --yes");
+
+        await node.WriteAsync("POST", $"{Table}/ensure", Wide);
+        Assert.Contains("1 rows keep the expiry", prompt.Out, StringComparison.Ordinal);
+        Assert.StartsWith("""a={"o":{"x":1},"paid":true,"s":"kept"} b={"o":{},"paid":true,""", await RowsAsync(node), StringComparison.Ordinal);
+    }
+
     private static async Task<string> RowsAsync(TestNode node) =>
         string.Join(
             ' ',

@@ -40,7 +40,7 @@ internal sealed class ColumnChanges
     internal IEnumerable<string> Describe() =>
         new (string Verb, string[] Names, string Effect)[]
         {
-            ("dropped", _dropped, "their values are left out"),
+            ("dropped", _dropped, "their values are left out, and a row that is replaced loses them for good"),
             ("added", [.. _added.Select(column => column.Name)], "rows keep their values there, or get the defaults"),
             ("changed", _altered, "a row that does not fit them is rejected"),
         }

@@ -28,6 +28,9 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal long Leased { get; set; }
 
+    /// <summary>The rows that had an expiry, and got another one from the mistake.</summary>
+    internal long OtherExpiries { get; set; }
+
     internal long Planned { get; private set; }
 
     internal List<string> Notes { get; } = [];
@@ -50,6 +53,11 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal async Task PrintAsync(CommandContext context)
     {
+        if (OtherExpiries > 0)
+        {
+            Notes.Add($"{OtherExpiries} rows keep the expiry that the mistake gave them: 'raftctl row touch' moves it");
+        }
+
         var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();
         if (context.Json)
         {

@@ -9,6 +9,9 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnChanges columns, UndoReport report)
 {
+    /// <summary>Whether the mistake left the same columns, so that rows which it did not write are comparable.</summary>
+    internal bool KeptColumns { get; init; }
+
     /// <summary>Brings a row back that is gone, or with <c>--overwrite</c> one that has changed.</summary>
     internal UndoStep? Restore(Row? before, Row? now)
     {
@@ -41,7 +44,13 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
                 : RevertInsert(after, now);
         }
 
-        if (before.Revision == after?.Revision || IsBack(before, after) || IsBack(before, now))
+        if (before.Lease is not null && after?.Lease is { } lease && lease != before.Lease && lease == now?.Lease)
+        {
+            report.OtherExpiries++;
+        }
+
+        // A row that was not written can still show another default.
+        if ((before.Revision == after?.Revision && !KeptColumns) || IsBack(before, after) || IsBack(before, now))
         {
             report.Unchanged++;
             return null;
@@ -115,20 +124,27 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             _ = reverted.RemoveAll(again.Contains);
         }
 
+        var fitsPatch = reverted.TrueForAll(name => FitsPatch(right[name], row[name]));
         reverted.ForEach(name => row[name] = right[name]);
         return reverted.Count == 0
             ? null
             : UndoStep.Restoring(before, now, row.ToJson(), plan) with
             {
-                Patched = reverted.TrueForAll(name => FitsPatch(row[name])) ? reverted : null,
+                Patched = fitsPatch ? reverted : null,
             };
     }
 
-    // A merge patch would merge an object into the wrong one. In a table without columns, its null removes a member.
-    private bool FitsPatch(JsonElement value) =>
-        value.ValueKind is JsonValueKind.Null
-            ? table.Columns is not null
-            : value.ValueKind is not (JsonValueKind.Object or JsonValueKind.Undefined);
+    // In a table without columns, a merge patch's null removes a member.
+    private bool FitsPatch(JsonElement right, JsonElement wrong) =>
+        right.ValueKind is JsonValueKind.Null ? table.Columns is not null : Replaces(right, wrong);
+
+    /// <summary>Whether merging one value into another gives exactly the first.</summary>
+    private static bool Replaces(JsonElement right, JsonElement wrong) =>
+        right.ValueKind is not JsonValueKind.Object
+            ? right.ValueKind is not (JsonValueKind.Null or JsonValueKind.Undefined)
+            : wrong.ValueKind is JsonValueKind.Object
+                && right.GetPropertyCount() == wrong.GetPropertyCount()
+                && right.EnumerateObject().Zip(wrong.EnumerateObject()).All(static pair => pair.First.Name == pair.Second.Name && Replaces(pair.First.Value, pair.Second.Value));
 
     // A row that has been given an expiry since differs even with the same value, because it would vanish.
     private bool IsBack(Row earlier, Row? later) =>
