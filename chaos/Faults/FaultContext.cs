@@ -103,13 +103,8 @@ internal sealed class FaultContext
     }
 
     /// <summary>The unclaimed nodes.</summary>
-    public IReadOnlyList<NodeProcess> Free()
-    {
-        lock (_claimed)
-        {
-            return [.. Nodes.Where(node => node.IsUp && !_claimed.Contains(node.Id))];
-        }
-    }
+    /// <remarks><c>IsUp</c> can wait for the handler of a node's exit, so it must run outside the lock.</remarks>
+    public IReadOnlyList<NodeProcess> Free() => [.. Nodes.Where(node => node.IsUp && !IsClaimed(node))];
 
     /// <summary>Waits while a fault stays active. It returns at once when the fault phase ends.</summary>
     public Task HoldAsync(TimeSpan time) => Until.PassedAsync(time, Stop);
