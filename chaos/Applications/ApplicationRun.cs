@@ -56,10 +56,11 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
         using var end = new CancellationTokenSource();
         var probing = Task.WhenAll(
             Enumerable
-                .Range(0, Probes)
-                .Select(async _ =>
+                .Range(0, Math.Max(Probes, world.Nodes.Count))
+                .Select(async number =>
                 {
-                    using var client = new ProbeClient(world, new Random(chance.Next()), register);
+                    var node = number % world.Nodes.Count;
+                    using var client = new ProbeClient(world, new Random(chance.Next()), register, node);
                     await client.RunAsync(end.Token);
                 })
         );

@@ -7,8 +7,7 @@ namespace RaftCluster.Chaos.Applications;
 /// Writes and reads beside an application, so that the cluster's guarantees can be checked. It stays in a table of its
 /// own, because applications list and empty <c>kv</c>.
 /// </summary>
-internal sealed class ProbeClient(ClientWorld world, Random chance, Generation register)
-    : Client(world, chance, Workload.Register)
+internal sealed class ProbeClient : Client
 {
     public const string Table = "raftcluster_chaos";
     public const string Rows = $"/v1/tables/{Table}/rows";
@@ -17,6 +16,12 @@ internal sealed class ProbeClient(ClientWorld world, Random chance, Generation r
     public const string Marker = $"{Rows}/marker";
 
     private const int MostTries = 5;
+
+    private readonly Generation _register;
+
+    /// <summary>Each stays at one node. Otherwise all would soon wait for the same silent node.</summary>
+    public ProbeClient(ClientWorld world, Random chance, Generation register, int node)
+        : base(world, chance, Workload.Register) => (_register, Only) = (register, node);
 
     /// <inheritdoc/>
     protected override int MostRest => 150;
@@ -60,13 +65,13 @@ internal sealed class ProbeClient(ClientWorld world, Random chance, Generation r
             return;
         }
 
-        var key = register.Key;
+        var key = _register.Key;
         var (done, _) = await (
             Chance.Next(3) == 0
                 ? PutAsync(Workload.Register, key)
                 : ReadAtAsync($"{Rows}/{key}", key, Consistency.Linearizable)
         );
-        register.Count(key, done.IsOpen);
+        _register.Count(key, done.IsOpen);
     }
 
     private Task<(Operation Done, HttpAnswer? Answer)> PutAsync(string workload, string key) =>

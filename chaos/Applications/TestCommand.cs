@@ -17,7 +17,7 @@ internal static partial class TestCommand
     /// <summary>These write no rows, keep members and history, and need no workload of <c>run</c>.</summary>
     private const string AllFaults =
         $"{DefaultFaults},kill-majority,kill-all,pause-majority,starve-leader,depose-leader,halves,mute-leader,bridge,"
-        + "ring,loss,slow,drain,rolling-restart,clock,slow-disk,disk-error,power-one,power-all";
+        + "ring,loss,slow,drain,rolling-restart,clock,slow-disk,slow-disks,hung-disk,disk-error,power-one,power-all";
 
     private const string TokenOption = "--admin-token-file=";
 

@@ -79,7 +79,7 @@ internal sealed class Page
                 }
                 else
                 {
-                    spans.Add(new(view.Node, view.Role, view.Term, view.Begin, view.End));
+                    spans.Add(new(view.Node, view.Role, view.Term, view.End, view.End));
                 }
             }
 
