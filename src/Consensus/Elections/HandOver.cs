@@ -37,6 +37,9 @@ internal sealed class HandOver(
     /// </summary>
     private const int RoundTripsPerStep = 6;
 
+    /// <summary>This node's syncs in that step: two for its vote, and two for the successor's first entries.</summary>
+    private const int SyncsPerStep = 4;
+
     private readonly AsyncLock _transferLock = new();
 
     // For each successor, the object that waits for its log to catch up. An entry goes away with its member.
@@ -253,12 +256,12 @@ internal sealed class HandOver(
 
     // The timeout of one step: an election timeout, plus the step's round trips. A round trip counts as at most half an
     // election timeout, because on a saturated link it includes queueing, and writes must not pause for a multiple of
-    // that. The writes under way and those in the queue also need a sync each on this node, whose disk may be slow.
+    // that. This node's own syncs count too, because a slow disk may be the reason for the transfer.
     private TimeSpan StepLimit(PeerMember successor)
     {
         var roundTrip = successor.Link!.RoundTripOf(PeerChannel.Entries).Ticks;
         var timeout = options.ElectionTimeout;
-        var syncs = Math.Min(log.Syncs.Median.Ticks, timeout.Ticks) * 2;
+        var syncs = Math.Min(log.Syncs.Median.Ticks, timeout.Ticks) * SyncsPerStep;
         return timeout + TimeSpan.FromTicks((Math.Min(roundTrip, timeout.Ticks / 2) * RoundTripsPerStep) + syncs);
     }
 
