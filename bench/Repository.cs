@@ -7,28 +7,30 @@ internal static class Repository
     /// <exception cref="FileNotFoundException">
     /// It has not been built, or this program was moved out of its working copy.
     /// </exception>
-    public static string Node()
+    public static string Node() =>
+        FindBuilt("src/Node", "raftcluster-node.dll")
+        ?? throw new FileNotFoundException(
+            "raftcluster-node.dll is not beside this program's project: build it, or name it with --program"
+        );
+
+    /// <summary>A file of a project's output, in the same configuration as this program; null for none.</summary>
+    public static string? FindBuilt(string project, string file)
     {
         var built = new DirectoryInfo(AppContext.BaseDirectory);
-        for (var folder = built; folder is not null; folder = folder.Parent)
+        return Find(Path.Combine(project, "bin", built.Parent?.Name ?? "Release", built.Name, file));
+    }
+
+    /// <summary>A file by its path in the working copy; null if it is missing.</summary>
+    public static string? Find(string path)
+    {
+        for (var folder = new DirectoryInfo(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
         {
-            var dll = Path.Combine(
-                folder.FullName,
-                "src",
-                "Node",
-                "bin",
-                built.Parent?.Name ?? "Release",
-                built.Name,
-                "raftcluster-node.dll"
-            );
-            if (File.Exists(dll))
+            if (Path.GetFullPath(path, folder.FullName) is var file && File.Exists(file))
             {
-                return dll;
+                return file;
             }
         }
 
-        throw new FileNotFoundException(
-            "raftcluster-node.dll is not beside this program's project: build it, or name it with --program"
-        );
+        return null;
     }
 }

@@ -17,12 +17,15 @@ internal sealed class Callers : IAsyncDisposable
     private readonly List<Task> _running = [];
     private readonly string _name;
     private readonly Uri[] _endpoints;
+    private readonly Action<string, bool, TimeSpan>? _report;
 
     /// <param name="name">What this round's keys, locks and subscription begin with.</param>
     /// <param name="endpoints">All nodes. The first one will freeze.</param>
     /// <param name="survivors">The others. Changes for feeds, configuration and workers are written there.</param>
-    internal Callers(string name, Uri[] endpoints, Uri[] survivors)
+    /// <param name="report">Gets each call's kind, success and duration. An event's duration is zero.</param>
+    internal Callers(string name, Uri[] endpoints, Uri[] survivors, Action<string, bool, TimeSpan>? report = null)
     {
+        _report = report;
         _name = name;
         _endpoints = endpoints;
         var session = new ReadOptions { Consistency = Consistency.Session };
@@ -43,7 +46,7 @@ internal sealed class Callers : IAsyncDisposable
 
         Follow("feed", client => client.Follow(new() { Table = "kv", Prefix = $"{name}/changes/" }));
         Follow("worker", client => client.Subscriptions[name].Take(null, End));
-        Start("configuration", (_, served) => WatchConfigurationAsync(served));
+        Start("configuration", (_, served) => WatchConfigurationAsync(() => served(TimeSpan.Zero)));
         _running.Add(ChangeAsync(survivors));
     }
 
@@ -87,8 +90,9 @@ internal sealed class Callers : IAsyncDisposable
             kind,
             async (client, served) =>
             {
+                var startedAt = Stopwatch.GetTimestamp();
                 await call(client);
-                served();
+                served(Stopwatch.GetElapsedTime(startedAt));
             }
         );
 
@@ -99,12 +103,12 @@ internal sealed class Callers : IAsyncDisposable
             {
                 await foreach (var _ in events(client).WithCancellation(End))
                 {
-                    served();
+                    served(TimeSpan.Zero);
                 }
             }
         );
 
-    private void Start(string name, Func<RaftClusterClient, Action, Task> work)
+    private void Start(string name, Func<RaftClusterClient, Action<TimeSpan>, Task> work)
     {
         _ = _kinds.TryAdd(name, new Kind());
         var kind = _kinds[name];
@@ -116,11 +120,19 @@ internal sealed class Callers : IAsyncDisposable
                 {
                     try
                     {
-                        await work(client, () => kind.Successes.Enqueue(Stopwatch.GetTimestamp()));
+                        await work(
+                            client,
+                            took =>
+                            {
+                                kind.Successes.Enqueue(Stopwatch.GetTimestamp());
+                                _report?.Invoke(name, true, took);
+                            }
+                        );
                     }
                     catch (RaftClusterException failed)
                     {
                         kind.Failures.Enqueue(failed);
+                        _report?.Invoke(name, false, TimeSpan.Zero);
                     }
 
                     await Task.Delay(_pause, End);

@@ -11,8 +11,9 @@ internal static partial class BenchCommand
     private static Command Gaps()
     {
         var against = Against();
-        const string known = "kill, stop, transfer, freeze, freeze-follower";
-        var losses = List(
+        var ofDisks = string.Join(", ", DiskLoss.All.Select(loss => loss.Name));
+        var known = $"kill, stop, transfer, freeze, freeze-follower, {ofDisks}";
+        var losses = List<object>(
             "--loss",
             $"{known}.",
             "kill,stop,transfer",
@@ -24,14 +25,15 @@ internal static partial class BenchCommand
                     "transfer" => Loss.Transfer,
                     "freeze" => Loss.Freeze,
                     "freeze-follower" => Loss.FreezeFollower,
-                    _ => throw new FormatException($"a leader can't be lost by '{name}': {known}"),
+                    _ => DiskLoss.All.FirstOrDefault(loss => loss.Name == name)
+                        ?? throw new FormatException($"a leader can't be lost by '{name}': {known}"),
                 }
         );
         var repeat = Number("--repeat", "How often each.", 20, 1, 1_000);
         var every = Number("--every", "Milliseconds between two writes.", 2, 1, 1_000);
         var (folder, program) = RecoveryOptions();
         var (etcd, nodeOptions) = (Etcd(), NodeOptions());
-        var command = new Command("gaps", "Measures for how long no write is acknowledged when the leader goes.")
+        var command = new Command("gaps", "Measures for how long clients wait when the leader goes or a disk hangs.")
         {
             against,
             losses,
@@ -44,24 +46,30 @@ internal static partial class BenchCommand
         };
         command.SetAction(
             (parsed, stop) =>
-                OrOneLineAsync(
-                    WithProductsAsync(
-                        parsed.GetRequiredValue(against),
-                        Products(
-                            parsed.GetValue(program),
-                            parsed.GetRequiredValue(etcd),
-                            parsed.GetRequiredValue(folder),
-                            Split(parsed.GetValue(nodeOptions))
-                        ),
-                        products =>
-                            new GapRun(
-                                products,
-                                parsed.GetRequiredValue(losses),
-                                parsed.GetValue(repeat),
-                                TimeSpan.FromMilliseconds(parsed.GetValue(every))
-                            ).MeasureAsync(stop)
-                    )
-                )
+            {
+                var make = Products(
+                    parsed.GetValue(program),
+                    parsed.GetRequiredValue(etcd),
+                    parsed.GetRequiredValue(folder),
+                    Split(parsed.GetValue(nodeOptions))
+                );
+                return OrOneLineAsync(WithProductsAsync(parsed.GetRequiredValue(against), make, MeasureAsync));
+
+                async Task<int> MeasureAsync(IReadOnlyList<IFailoverServers> products)
+                {
+                    var (chosen, repeats) = (parsed.GetRequiredValue(losses), parsed.GetValue(repeat));
+                    if (chosen.OfType<DiskLoss>().ToList() is [_, ..] disks)
+                    {
+                        var makers = products.Select(product => product is EtcdServers ? make.Etcd : make.Raft);
+                        await new DiskGapRun([.. makers], make.Folder, repeats).MeasureAsync(disks, stop);
+                    }
+
+                    var pause = TimeSpan.FromMilliseconds(parsed.GetValue(every));
+                    return chosen.OfType<Loss>().ToList() is [_, ..] others
+                        ? await new GapRun(products, others, repeats, pause).MeasureAsync(stop)
+                        : 0;
+                }
+            }
         );
         return command;
     }

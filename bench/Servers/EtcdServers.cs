@@ -67,6 +67,9 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     }
 
     /// <inheritdoc/>
+    public string DataFolder(int number) => Path.Combine(folder, $"e{number + 1}");
+
+    /// <inheritdoc/>
     public void Launch()
     {
         var ports = ServerProcess.FreePorts(2 * Count);

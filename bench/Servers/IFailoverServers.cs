@@ -13,6 +13,9 @@ internal interface IFailoverServers : IServers
     /// <summary>The process of one, by its number from 0.</summary>
     ServerProcess Process(int number);
 
+    /// <summary>The data folder of one, also before its start.</summary>
+    string DataFolder(int number);
+
     /// <summary>Starts one again that has ended; it need not serve yet.</summary>
     void Start(int number);
 

@@ -55,6 +55,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
     }
 
     /// <inheritdoc/>
+    public string DataFolder(int number) => Path.Combine(folder, $"n{number + 1}");
+
+    /// <inheritdoc/>
     public void Launch()
     {
         var ports = ServerProcess.FreePorts(2 * Count);
