@@ -230,7 +230,12 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\n1,5\" disk\n2,3\" disk", "", "1|x=5\" disk 2|x=3\" disk")]
     [InlineData("\"Sum\r\n(EUR)\",key,h:m\n5,1,a", "", "1|Sum (EUR)=5|h_m=a")]
     [InlineData("key,x\n1,\"15,224\"\n2,980", "--decimal point", "1|x=15224 2|x=980")]
-    [InlineData("key;x;ip\n1;1.219,90;10.100.100.200", "--decimal comma", "1|x=1219.90|ip=10.100.100.200", "ip becomes")]
+    [InlineData(
+        "key;x;ip\n1;1.219,90;10.100.100.200",
+        "--decimal comma",
+        "1|x=1219.90|ip=10.100.100.200",
+        "ip becomes"
+    )]
     [InlineData("key;x\n1;1 219,5", "--decimal comma --column x:number", "1|x=1219.5")]
     [InlineData("key\tx\n1\t\\N\n2\t\"a\\nb\\\\N\n3\t", "--escapes backslash", "1|x=null 2|x=\"a\nb\\N 3|x=")]
     [InlineData("key,x\n1,NA\n2,\"NA\"", "--null NA", "1|x=null 2|x=NA")]

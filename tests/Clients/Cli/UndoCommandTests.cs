@@ -267,7 +267,11 @@ public sealed class UndoCommandTests
 
         await node.WriteAsync("POST", $"{Table}/ensure", Wide);
         Assert.Contains("1 rows keep the expiry", prompt.Out, StringComparison.Ordinal);
-        Assert.StartsWith("""a={"o":{"x":1},"paid":true,"s":"kept"} b={"o":{},"paid":true,""", await RowsAsync(node), StringComparison.Ordinal);
+        Assert.StartsWith(
+            """a={"o":{"x":1},"paid":true,"s":"kept"} b={"o":{},"paid":true,""",
+            await RowsAsync(node),
+            StringComparison.Ordinal
+        );
     }
 
     private static async Task<string> RowsAsync(TestNode node) =>

@@ -90,9 +90,7 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
         var more = Planned > ShownKeys ? $", and {Planned - ShownKeys} more" : "";
         string?[] lines =
         [
-            after is null
-                ? $"{plan.Table}, compared with {before.Name}:"
-                : $"{plan.Table}, the changes {span}:",
+            after is null ? $"{plan.Table}, compared with {before.Name}:" : $"{plan.Table}, the changes {span}:",
             WasDropped ? $"  the table was dropped, and {(writes ? "is" : "would be")} created again" : null,
             .. Notes.Select(note => $"  {note}"),
             $"  {Missing} rows are gone, and {are} brought back",
@@ -100,9 +98,7 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
             Leased > 0 ? $"  {Leased} had a lease or a ttl, and are left out (--with-leased includes them)" : null,
             .. Listed(ChangedAgain, $"were changed again since, and those changes {fate}"),
             .. Listed(rejected, "can't be written"),
-            Planned > 0
-                ? $"keys: {string.Join(", ", _shownKeys)}{more}"
-                : null,
+            Planned > 0 ? $"keys: {string.Join(", ", _shownKeys)}{more}" : null,
             writes ? $"{_written} rows written" : "Nothing was written: add --yes to do it.",
         ];
         foreach (var line in lines.OfType<string>())

@@ -9,7 +9,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnChanges columns, UndoReport report)
 {
-    /// <summary>Whether the mistake left the same columns, so that rows which it did not write are comparable.</summary>
+    /// <summary>Whether the mistake left the same columns, so that unwritten rows are comparable too.</summary>
     internal bool KeptColumns { get; init; }
 
     /// <summary>Brings a row back that is gone, or with <c>--overwrite</c> one that has changed.</summary>
@@ -144,7 +144,12 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             ? right.ValueKind is not (JsonValueKind.Null or JsonValueKind.Undefined)
             : wrong.ValueKind is JsonValueKind.Object
                 && right.GetPropertyCount() == wrong.GetPropertyCount()
-                && right.EnumerateObject().Zip(wrong.EnumerateObject()).All(static pair => pair.First.Name == pair.Second.Name && Replaces(pair.First.Value, pair.Second.Value));
+                && right
+                    .EnumerateObject()
+                    .Zip(wrong.EnumerateObject())
+                    .All(static pair =>
+                        pair.First.Name == pair.Second.Name && Replaces(pair.First.Value, pair.Second.Value)
+                    );
 
     // A row that has been given an expiry since differs even with the same value, because it would vanish.
     private bool IsBack(Row earlier, Row? later) =>

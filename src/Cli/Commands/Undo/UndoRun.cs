@@ -62,7 +62,11 @@ internal sealed class UndoRun(
             }
         }
 
-        var rules = new UndoRules(plan, table, columns, report) { KeptColumns = after?.Definition is { } left && !new ColumnChanges(before.Definition!, left).Describe().Any() };
+        var rules = new UndoRules(plan, table, columns, report)
+        {
+            KeptColumns =
+                after?.Definition is { } left && !new ColumnChanges(before.Definition!, left).Describe().Any(),
+        };
         var steps = Steps(before, after, now, rules, report);
         var writer = new UndoWriter(
             context,

@@ -55,8 +55,8 @@ internal sealed class ConsensusCollector(
         writer.Set(Series.Term, status.Term);
         writer.Set(Series.Rebuilding, status.RebuildReason is not null);
         writer.Set(Series.Drained, status.IsDrained);
-        writer.Set(Series.DiskStalled, status.DiskHealth == DiskHealth.Stalled);
-        writer.Set(Series.DiskSlow, status.DiskHealth == DiskHealth.Slow);
+        writer.Set(StorageSeries.DiskStalled, status.DiskHealth == DiskHealth.Stalled);
+        writer.Set(StorageSeries.DiskSlow, status.DiskHealth == DiskHealth.Slow);
         writer.Set(Series.Voters, status.Members.Count(member => member.Configured.IsVoter));
         writer.Set(Series.Learners, status.Members.Count(member => !member.Configured.IsVoter));
     }

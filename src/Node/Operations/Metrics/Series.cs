@@ -65,14 +65,6 @@ internal static class Series
         8,
         "check"
     );
-    public static readonly SeriesDefinition DiskStalled = Gauge(
-        "raftcluster_disk_stalled",
-        "1 while a write to the node's disk does not end."
-    );
-    public static readonly SeriesDefinition DiskSlow = Gauge(
-        "raftcluster_disk_slow",
-        "1 while the node's syncs stay much slower than a majority's."
-    );
     public static readonly SeriesDefinition Rebuilding = Gauge(
         "raftcluster_rebuilding",
         "1 while the node is being rebuilt from the other members after it lost its data."

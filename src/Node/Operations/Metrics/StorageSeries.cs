@@ -135,6 +135,16 @@ internal static class StorageSeries
         "kind"
     );
 
+    // The disk's progress.
+    public static readonly SeriesDefinition DiskStalled = _all.Gauge(
+        "raftcluster_disk_stalled",
+        "1 while a write to the node's disk does not end."
+    );
+    public static readonly SeriesDefinition DiskSlow = _all.Gauge(
+        "raftcluster_disk_slow",
+        "1 while the node's syncs stay much slower than a majority's."
+    );
+
     // Scrubbing.
     public static readonly SeriesDefinition ScrubTime = _all.Gauge(
         "raftcluster_scrub_last_success_timestamp_seconds",

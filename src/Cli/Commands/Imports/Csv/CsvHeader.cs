@@ -91,19 +91,28 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
 
         // A title has fewer cells than the header, so lines above it with as many may be rows.
         List<CsvHeader> RowsAbove(CsvHeader line) =>
-            lines.FindAll(each => each.Line < line.Line && each.Separator == line.Separator && each.Filled >= Math.Max(2, line.Filled));
+            lines.FindAll(each =>
+                each.Line < line.Line && each.Separator == line.Separator && each.Filled >= Math.Max(2, line.Filled)
+            );
 
         if (columns is not null)
         {
             bool Fits(CsvHeader line) =>
                 line.Named.All(each => line.Keys.Contains(each.Index) || IndexOf(columns, each.Item) >= 0)
-                && (line == header || (line.Named.Any(each => IndexOf(columns, each.Item) >= 0) && RowsAbove(line).Count < 2));
+                && (
+                    line == header
+                    || (line.Named.Any(each => IndexOf(columns, each.Item) >= 0) && RowsAbove(line).Count < 2)
+                );
             header = found.Find(each => each.Filled >= Math.Min(2, header.Filled) && Fits(each)) ?? header;
         }
 
         if (RowsAbove(header) is [var omitted, ..])
         {
-            warnings.Add(omitted.Line, omitted.Text, $"All above line {header.Line} is left out: if that is not the header, say --header-line.");
+            warnings.Add(
+                omitted.Line,
+                omitted.Text,
+                $"All above line {header.Line} is left out: if that is not the header, say --header-line."
+            );
         }
 
         if (columns is not null)
