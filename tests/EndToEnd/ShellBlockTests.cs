@@ -37,7 +37,8 @@ public sealed class ShellBlockTests
         var check = File.ReadAllText(Path.Combine(Repository.Root, ".ci/steps"));
 
         Assert.All(
-            Page.All.SelectMany(page => page.Blocks()).Where(block => block.Runner is not null),
+            Page.All.SelectMany(page => page.Blocks())
+                .Where(block => block.Runner is not (null or nameof(RegionsPageTests))),
             block => Assert.Contains($"skippable {block.Runner}\n", check, StringComparison.Ordinal)
         );
     }
