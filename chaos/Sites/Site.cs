@@ -146,6 +146,9 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     /// <summary>Kills the nodes of its first cluster, copies their folders, and starts them again.</summary>
     public Task CopyFoldersAsync() => RestartAsync(static (data, copy) => Tool.RunAsync("cp", "-a", data, copy));
 
+    /// <summary>Kills those nodes, and starts them again.</summary>
+    public Task RestartAsync() => RestartAsync(static (_, _) => Task.CompletedTask);
+
     /// <summary>Kills those nodes, and starts them on the copies of their folders.</summary>
     /// <param name="killed">Called when no node runs.</param>
     public Task SetBackAsync(Action killed) =>

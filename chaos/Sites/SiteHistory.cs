@@ -51,6 +51,9 @@ internal sealed class SiteHistory
     /// <summary>The values that were no row and no open version at any site, when all were last at rest.</summary>
     public HashSet<int> Gone { get; } = [];
 
+    /// <summary>The rows with a home that were used while it moved, each with the site that it moved to.</summary>
+    public HashSet<(string Site, string Key)> Moved { get; } = [];
+
     /// <summary>The writes. Those that may have gone down with their site count as unknown.</summary>
     public IEnumerable<SiteWrite> Writes =>
         _writes.Select(write =>

@@ -72,7 +72,7 @@ internal sealed class SiteLoad(
         item.GetProperty("value") is { ValueKind: JsonValueKind.Object } value ? value.GetProperty("v").GetInt32() : 0;
 
     /// <summary>Runs the clients while something is done to the sites.</summary>
-    public async Task DuringAsync(Func<Task> act)
+    public async Task DuringAsync(Func<Task> act, bool usesHome)
     {
         using var end = new CancellationTokenSource();
         List<Task> clients =
@@ -83,7 +83,7 @@ internal sealed class SiteLoad(
             RepeatAsync(PutOrDeleteAsync, end.Token),
             .. sites.Select(site => RepeatAsync(chance => TransactAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => LiveAsync(site, chance), end.Token)),
-            .. sites.Select(site => RepeatAsync(chance => UseHomeAsync(site, chance), end.Token)),
+            .. sites.Where(_ => usesHome).Select(site => RepeatAsync(chance => UseHomeAsync(site, chance), end.Token)),
             .. users.Steps.Select(step => RepeatAsync(step, end.Token)),
             .. workers.Select(worker => RepeatAsync(_ => worker.WorkAsync(), end.Token)),
         ];

@@ -53,7 +53,7 @@ internal sealed class SiteUsers
         return [.. _load.Violations, .. stuck];
     }
 
-    private async Task<UserReply> SendAsync(int site, string method, string target, string? body, string? session)
+    public async Task<UserReply> SendAsync(int site, string method, string target, string? body, string? session)
     {
         (string, string)[] headers = session is null ? [] : [("Raft-Session", session)];
         return (await _sites[site].SendAsync(method, target, body, headers)).Http is { } answer

@@ -65,7 +65,7 @@ internal sealed class SiteWorker(Site site)
 
         // The key of a transaction's row begins with the name of its site.
         var foreign = _seen.Where(row =>
-            (row.Table == SiteLoad.Home && site != home)
+            (row.Table == SiteLoad.Home && site != home && !history.Moved.Contains((site.Name, row.Key)))
             || (row.Table == SiteLoad.Left && !row.Key.StartsWith($"{site.Name}-", StringComparison.Ordinal))
         );
         var missing = history.Writes.Where(write =>

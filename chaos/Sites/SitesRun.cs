@@ -49,6 +49,11 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         _users = new SiteUsers(_sites);
         var load = new SiteLoad(_sites, _workers, _users, _history, new Random(_chance.Next()));
         var second = _sites[1];
+        var failovers = new SiteFailovers(_sites, _users, links, new Random(_chance.Next()));
+        var (planned, forced) = (
+            $"{_sites[0].Name} fails over and back",
+            $"{_sites[0].Name} is cut off and taken over"
+        );
         List<(string Name, Func<long, Task> Do)> acts =
         [
             ("faults", _ => DisturbAsync(links, faults)),
@@ -57,6 +62,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
                 $"{second.Name} is away until the history is dropped",
                 _ => links.OverrunAsync(second, () => Task.Delay(_quiet, stop))
             ),
+            (planned, _ => failovers.PlannedAsync()),
+            (forced, _ => failovers.ForcedAsync()),
             ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links)),
             ($"{second.Name} is restored", _ => ReplaceAsync(links, () => second.RestoreAsync())),
             ($"{second.Name} is restored to a revision", _ => RestoreToRevisionAsync(links)),
@@ -72,8 +79,19 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         {
             console.WriteLine(name);
             var since = _history.Now;
-            await load.DuringAsync(() => act(since));
-            if (await JudgeAsync() is { Count: > 0 } broken)
+
+            // A cut-off home promises no single order. The drill's own keys judge that act.
+            await load.DuringAsync(() => act(since), usesHome: name != forced);
+            var whileMoving = _history.Steps.Where(step => name == planned && step.Step.Begin >= since);
+            _history.Moved.UnionWith(whileMoving.Select(step => (second.Name, step.Key)));
+            var broken = await JudgeAsync();
+            if (broken.Count == 0 && (name == planned || name == forced))
+            {
+                broken.AddRange(await failovers.JudgeAsync());
+                console.WriteLine($"  judged: {failovers.Grants} grants of unique keys");
+            }
+
+            if (broken.Count > 0)
             {
                 return broken;
             }

@@ -51,6 +51,13 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
             await RunAsync(SimulationProcess.Restarts, FirstSeed, SeedRange.Count ?? 1)
         );
 
+    [Fact, Long]
+    public async Task Sites_fail_over_and_back_under_faults() =>
+        Assert.Matches(
+            "[1-9][0-9]* writes",
+            await RunAsync(SimulationProcess.Failovers, FirstSeed, SeedRange.Count ?? 8)
+        );
+
     [Fact, Essential]
     public async Task Newer_disk_of_a_site_keeps_its_unsent_writes() =>
         Assert.Matches(

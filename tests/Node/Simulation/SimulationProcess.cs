@@ -19,6 +19,7 @@ internal static class SimulationProcess
     public const string Sites = "sites";
     public const string Restarts = "restarts";
     public const string NewerDisk = "newer-disk";
+    public const string Failovers = "failovers";
     public const string Features = "features";
 
     private const string KindVariable = "RAFT_SIMULATION_KIND";
@@ -202,6 +203,7 @@ internal static class SimulationProcess
         {
             Sites => (nameof(ClusterSimulationTests.Sites_and_subscriptions_keep_their_promises), SitesRun.RunAsync),
             Restarts => (nameof(ClusterSimulationTests.Restarts_of_a_site_leave_nothing_behind), RestartsRun.RunAsync),
+            Failovers => (nameof(ClusterSimulationTests.Sites_fail_over_and_back_under_faults), FailoverRun.RunAsync),
             NewerDisk => (
                 nameof(ClusterSimulationTests.Newer_disk_of_a_site_keeps_its_unsent_writes),
                 NewerDiskRun.RunAsync
