@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
@@ -199,7 +200,13 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 return WithParsedBody(reply, isWrite, readsVersion);
             }
             catch (Exception failed)
-                when (failed is HttpRequestException or IOException or OperationCanceledException or LinkException)
+                when (failed
+                        is HttpRequestException
+                            or IOException
+                            or SocketException
+                            or OperationCanceledException
+                            or LinkException
+                )
             {
                 client.MarkFailed(url);
                 if (content.HasStarted)

@@ -65,7 +65,8 @@ internal sealed class LinkException(LinkReason reason, string message) : Excepti
             {
                 HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
             } => new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
-            HttpRequestException or IOException => new(
+            // The HTTP client does not wrap the error of a connection that is reset just after it was accepted.
+            HttpRequestException or IOException or SocketException => new(
                 LinkReason.Unreachable,
                 $"the connection broke: {fault.GetBaseException().Message}"
             ),
