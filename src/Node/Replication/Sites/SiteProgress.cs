@@ -27,7 +27,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 internal sealed class SiteProgress
 {
-    private readonly string? _ownName;
+    /// <summary>This site's name; null while it has failed over, and so owns no table.</summary>
+    private readonly string? _nameAsOwner;
     private readonly Link[] _links;
     private readonly Dictionary<string, Table> _sharedTables;
 
@@ -38,7 +39,7 @@ internal sealed class SiteProgress
     {
         Revision = rows.Position.Revision;
         var (own, others) = SiteRow.ReadAll(rows);
-        _ownName = own?.Name;
+        _nameAsOwner = own is not null && KnownFailovers.Read(rows).Of(own.Name) is null ? own.Name : null;
         _links = [.. others.Select(static site => new Link(site))];
         _sharedTables = SitePageBuilder
             .SharedTables(rows, definitions)
@@ -117,7 +118,7 @@ internal sealed class SiteProgress
             var isHere =
                 shared is null || shared.Definition.Sites.Contains(name)
                     ? HasArrived(position, shared)
-                    : shared.Definition.Sites[0] == _ownName || HasArrived(position, table: null);
+                    : shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
             if (!isHere)
             {
                 return name;
