@@ -27,7 +27,10 @@ internal sealed class Dispatcher(HttpServices api)
 
     // Whether logging is on at all. Log lines name their trace, so every request then needs a span.
     private readonly bool _isLogged = api.Log.IsEnabled(LogLevel.Critical);
-    private readonly RouteMeters _meters = new(api.Diagnosis.Metrics, Routes.With(api.Features).Count());
+    private readonly RouteMeters _meters = new(
+        api.Diagnosis.Metrics,
+        Routes.With(api.Features).Max(static route => route.Number) + 1
+    );
 
     /// <summary>Handles a request.</summary>
     /// <param name="lacksSlot">Whether its connection has not yet reserved memory (a slot) for it.</param>

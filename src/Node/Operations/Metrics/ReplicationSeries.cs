@@ -130,9 +130,7 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition SiteFit = _all.Gauge(
         "raftcluster_site_fit",
-        "1 while this site passes the check that sites=true adds to /readyz; leader only.",
-        maxLabelSets: 1,
-        "site"
+        "1 while this site passes the check that sites=true adds to /readyz; leader only."
     );
     public static readonly SeriesDefinition SiteWaiting = _all.Gauge(
         "raftcluster_site_waiting",

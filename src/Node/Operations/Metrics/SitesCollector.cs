@@ -24,11 +24,11 @@ internal sealed class SitesCollector(
         if (sites() is { IsLeader: true } siteService)
         {
             using var rows = store.Read();
+            writer.Set(ReplicationSeries.SiteFit, siteService.WhyUnfit(rows) is null ? 1 : 0);
             var failovers = KnownFailovers.Read(rows);
             if (OwnSite.Read(rows) is { } self)
             {
                 writer.Set(ReplicationSeries.SiteStandby, failovers.StandbyOf is null ? 0 : 1, self.Name);
-                writer.Set(ReplicationSeries.SiteFit, siteService.WhyUnfit(rows) is null ? 1 : 0, self.Name);
             }
 
             foreach (var (site, link, backlog, _, _) in siteService.GetStatuses(rows))
