@@ -49,7 +49,8 @@ internal sealed partial class Retention(
 
             if (term is null)
             {
-                sender.Abandon();
+                // The transfer ends with its term, and can resume if this node is elected again.
+                sender.Yields = false;
                 continue;
             }
 

@@ -163,8 +163,7 @@ internal sealed partial class SnapshotSender(
         }
         catch (OperationCanceledException)
         {
-            var leads = currentTerm() == term;
-            GiveUp(leads ? _maxPause : _firstPause, leads ? "this node no longer holds it" : "this node leads no more");
+            GiveUp(_maxPause, "this node no longer holds it");
         }
         catch (Exception unexpected)
         {
