@@ -1,11 +1,13 @@
 using System.CommandLine;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using RaftCluster.Chaos;
 using RaftCluster.Chaos.Ageing;
 using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Archive;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
+using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.Flood;
 using RaftCluster.Chaos.Runs;
 using RaftCluster.Chaos.Scenarios;
@@ -17,6 +19,12 @@ var configuration = new InvocationConfiguration
     ProcessTerminationTimeout = TimeSpan.FromSeconds(60),
     EnableDefaultExceptionHandler = false,
 };
+
+// A closed terminal must not leave the command, paused nodes or mounted disks behind.
+using var hangUp = PosixSignalRegistration.Create(
+    PosixSignal.SIGHUP,
+    static signal => signal.Cancel = LinuxCalls.Kill(Environment.ProcessId, LinuxCalls.Terminate) == 0
+);
 
 // A word such as @body.json belongs to the user's command, and names no file of arguments.
 var parsed = CreateRoot().Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });

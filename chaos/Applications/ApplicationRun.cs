@@ -36,11 +36,7 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
         if (_command is { } command)
         {
             run.Journal.Add(command);
-            var faults = run.Journal.Records.OfType<FaultRecord>();
-            if (options.Faults != "none" && !faults.Any(fault => fault.Effect == Effect.Installed))
-            {
-                run.LeaveUnjudged("the command ended before any fault took effect; let it run longer");
-            }
+            NoteMissedFaults(run, plan, hasPassed: command.ExitCode == 0);
         }
 
         await run.FinishAsync();
@@ -48,6 +44,24 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
 
     /// <inheritdoc/>
     public void Dispose() => _faultsEnd.Dispose();
+
+    private void NoteMissedFaults(ChaosRun run, IReadOnlyList<PlannedFault> plan, bool hasPassed)
+    {
+        var met = run.Journal.Records.OfType<FaultRecord>().Where(fault => fault.Effect == Effect.Installed).ToList();
+        var missed = plan.Select(planned => planned.Fault.Name).Except(met.Select(fault => fault.Fault)).ToList();
+        if (met.Count == 0 && (options.Faults != "none" || options.Scenario is not null))
+        {
+            run.LeaveUnjudged(
+                plan.Count == 0 ? "none of the faults can be injected here"
+                : hasPassed ? "the command ended before any fault took effect; let it run longer"
+                : "the command failed before any fault took effect; try it with --faults none"
+            );
+        }
+        else if (missed.Count > 0 && hasPassed)
+        {
+            Console.Error.WriteLine($"warning: the command ended before it met {string.Join(", ", missed)}");
+        }
+    }
 
     private async Task ProbeAsync(ClientWorld world, Func<Task> meanwhile)
     {

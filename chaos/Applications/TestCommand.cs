@@ -23,7 +23,7 @@ internal static partial class TestCommand
 
     /// <summary>With these, a node could touch another cluster, or the harness could not heal it.</summary>
     private static readonly string[] _reserved =
-        "node data http peer listen members join cluster-id config exit-with-parent rebuild failover".Split(' ');
+        ("node data http peer listen members join cluster-id config exit-with-parent rebuild failover " + "backup-folder backup-url audit-log").Split(' ');
 
     /// <summary>The faults that <c>test</c> can inject.</summary>
     public static IReadOnlyList<Fault> Faults { get; } = FaultList.Parse(AllFaults, out _);
@@ -98,7 +98,7 @@ internal static partial class TestCommand
         return _reserved.Contains(parts[0]) || parts[0].StartsWith("tls-", StringComparison.Ordinal)
             ? throw new ArgumentException(
                 $"--node-option {parts[0]} is not allowed: the harness starts a new cluster of its own, on loopback, "
-                    + "without TLS and with automatic failover."
+                    + "without TLS, with automatic failover, and with all its files in --folder."
             )
             : $"--{string.Join('=', parts)}";
     }

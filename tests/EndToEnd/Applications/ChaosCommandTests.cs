@@ -21,6 +21,7 @@ public sealed class ChaosCommandTests : IDisposable
     [InlineData("--sed 3 -- true", "'--sed' is not an option")]
     [InlineData("--faults lose-copy -- true", "only 'run' injects lose-copy")]
     [InlineData("--node-option data=other -- true", "data is not allowed")]
+    [InlineData("--node-option backup-url=s3://live -- true", "backup-url is not allowed")]
     [InlineData("--node-option --join -- true", "join is not allowed")]
     public Task Wrong_command_line_is_rejected(string line, string message) => ExpectAsync(2, message, line.Split(' '));
 
