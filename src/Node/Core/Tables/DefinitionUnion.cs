@@ -92,6 +92,11 @@ internal sealed class DefinitionUnion
         {
             switch (_stored.Find(column.Name))
             {
+                case null when column.MustBeGiven && _stored.FindFormer(column.Name) is not null:
+                    // Other programs have written without it since it went, and must be able to go on.
+                    columns.Add(column with { Nullable = true });
+                    Changes.AddRange([new("column-added", column.Name), new("column-widened", column.Name)]);
+                    break;
                 case null when column.MustBeGiven:
                     return new(
                         JsonPaths.Member("", column.Name),
@@ -137,7 +142,7 @@ internal sealed class DefinitionUnion
             widened = withDefault;
         }
 
-        Keep($"{old.Name}.format", wanted.Type.Format is not null && widened.Type != wanted.Type);
+        Keep($"{old.Name}.format", widened.Type.Format != wanted.Type.Format);
         Keep($"{old.Name}.default", wanted.Default is not null && !IsSame(widened.Default, withDefault.Default));
         if (widened != old)
         {

@@ -122,7 +122,8 @@ internal sealed partial record LocalSite(
 
         // The revision 0 requires that the table does not exist yet.
         var unchanged = new TableRequirement(table, known?.Revision ?? 0);
-        var define = new Transaction(Requires: [unchanged], If: [], Then: [put], Else: []);
+        var widening = AdoptedIndexes.Widen(this, known, definition, stop);
+        var define = new Transaction(Requires: [unchanged], If: [], Then: [put, .. widening], Else: []);
         _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
         return FindTable(table);
     }

@@ -101,6 +101,31 @@ public sealed class EnsureTests
     }
 
     [Fact]
+    public async Task Dropped_required_column_returns_without_stopping_newer_writers()
+    {
+        await using var node = await StartAsync("eu");
+        await EnsureAsync(node, Old);
+        await node.SetAsync("a", """{"n":1}""");
+        await node.WriteAsync("DELETE", $"{Table}/columns/n", null);
+
+        Assert.Equal("200 column-added n, column-widened n", await EnsureAsync(node, Old));
+
+        await node.SetAsync("b", "{}");
+        Assert.Equal("""{"n":1}""", (await node.GetAsync($"{Table}/rows/a")).Text);
+    }
+
+    [Theory, InlineData(""","format":"date-time" """, ""), InlineData("", ""","format":"date-time" """)]
+    public async Task Other_format_is_named_in_either_order(string first, string second)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("POST", Ensure, $$"""{"columns":[{"name":"c","type":"string"{{first}}}]}""");
+
+        var other = await node.SendAsync("POST", Ensure, $$"""{"columns":[{"name":"c","type":"string"{{second}}}]}""");
+
+        Assert.Equal("""["c.format"]""", other.Json.GetProperty("kept").GetRawText());
+    }
+
+    [Fact]
     public async Task Failed_index_is_reported_everywhere_and_built_once_it_can_be()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -48,4 +48,23 @@ public sealed class SharedIndexTests
         await us.SeesAsync("a", """{"n":1}""");
         Assert.Equal("failed", (await us.StateAsync("s")).State());
     }
+
+    [Fact]
+    public async Task Index_goes_on_when_another_site_makes_its_column_nullable()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"columns":[],"sites":["eu","us"]}""", eu, us);
+        await eu.WriteAsync("PUT", $"{Table}/columns/s", """{"type":"string","default":"x"}""");
+        await eu.SetAsync("a", "{}");
+        await us.SeesAsync("a", """{"s":"x"}""");
+        await us.IndexAsync("s", unique: false, "s");
+
+        await eu.WriteAsync("POST", $"{Table}/ensure", $$"""{"columns":[{{Column}}]}""");
+        await eu.SetAsync("b", """{"s":null}""");
+
+        await us.SeesAsync("b", """{"s":null}""");
+        Assert.Equal("b a", await us.KeysAsync("index=s"));
+        await us.AssertVerifiedAsync("s");
+    }
 }
