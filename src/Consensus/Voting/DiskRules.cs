@@ -111,15 +111,16 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     /// <param name="isOtherWritePending">Whether something outside the log waits for the disk.</param>
     public bool NeedsProbe(bool isOtherWritePending)
     {
-        // A write may have to wait for a probe, so a slow disk gets fewer.
+        // A write may have to wait for a probe, so a slow disk gets fewer, unless its node has withdrawn.
         var isDoubted = isOtherWritePending || _entry is not null || (_slowSince is not null && !IsOnProbation);
-        return _sync is null && Now - _syncedAt >= (isDoubted ? TimeSpan.Zero : limit * 2) + (_view.SyncTime * 2);
+        var pause = (isDoubted ? TimeSpan.Zero : limit * 2) + (_view.SyncTime * 2);
+        return _sync is null && (Verdict.IsOvertaken || Now - _syncedAt >= pause);
     }
 
     /// <summary>The query for all other voters at this tick; null for none. A quick disk needs none.</summary>
     public DiskQuery? NextQuery()
     {
-        var needsProof = IsWaiting && !Verdict.IsOvertaken;
+        var needsProof = IsWaiting && _sync?.IsOvertaken != true && _entry?.IsOvertaken != true;
         var isDoubted = Verdict.Health != DiskHealth.Ok || _view.SyncTime > _minDifference;
         if (!needsProof && Verdict.Health == _reported && !(isDoubted && Now >= _nextQueryAt))
         {
@@ -158,6 +159,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     {
         // The longer the others took, the longer this node gets: disks that hung together do not recover at one moment.
         var isOvertaken = IsOvertaken(_sync, took => Max(limit, took + Min(took, limit * LimitsUntilReported)));
+        if (!isOvertaken && Verdict.IsOvertaken && _slowSince is not null && _view.SyncTime >= limit)
+        {
+            // The next sync will stall too, so clients should not come back in between.
+            return Verdict with { Problem = $"its disk is stalled: {CompareSyncs()}" };
+        }
+
         if (isOvertaken || AgeOf(_sync) >= limit * LimitsUntilReported)
         {
             return Stalled("a sync of the log", _sync, isOvertaken);
@@ -169,20 +176,19 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         }
 
         // The newest sync must be that late, or a few slow ones before an idle time would be enough.
-        if (_syncedAt - _slowSince >= limit * LimitsUntilSlow)
-        {
-            var others = _view.Voters.Where(IsQuicker).Select(voter => _replies[voter].Reply.SyncTime).Max();
-            return new DiskVerdict(
-                DiskHealth.Slow,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"its disk is slow: a sync takes {_view.SyncTime.TotalMilliseconds:0} ms, "
-                        + $"and {others.TotalMilliseconds:0.#} ms on a majority of the voters"
-                )
-            );
-        }
+        return _syncedAt - _slowSince >= limit * LimitsUntilSlow
+            ? new DiskVerdict(DiskHealth.Slow, $"its disk is slow: {CompareSyncs()}")
+            : DiskVerdict.Ok;
+    }
 
-        return DiskVerdict.Ok;
+    private string CompareSyncs()
+    {
+        var others = _view.Voters.Where(IsQuicker).Max(voter => _replies[voter].Reply.SyncTime);
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"a sync takes {_view.SyncTime.TotalMilliseconds:0} ms, "
+                + $"and {others.TotalMilliseconds:0.#} ms on a majority of the voters"
+        );
     }
 
     private DiskVerdict Stalled(string work, Wait? wait, bool isOvertaken) =>

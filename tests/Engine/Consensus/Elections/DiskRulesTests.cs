@@ -49,6 +49,19 @@ public sealed class DiskRulesTests
     }
 
     [Fact]
+    public void Disk_stays_stalled_between_syncs_that_all_take_seconds()
+    {
+        Hang(2, _quick, _quick);
+        for (var sync = 0; sync < 5; sync++)
+        {
+            Assert.True(Sync(0.2, ms: 2000, _quick, _quick).IsOvertaken);
+            Assert.True(Hang(1.8, _quick, _quick).IsOvertaken);
+        }
+
+        Assert.Equal(DiskVerdict.Ok, Sync(0.2, ms: 2, _quick, _quick));
+    }
+
+    [Fact]
     public void Disks_that_hang_and_recover_one_after_another_overtake_none()
     {
         Hang(0.6, _quick, _quick);
