@@ -10,6 +10,9 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 {
+    private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _linkTimeout = TimeSpan.FromSeconds(30);
+
     private readonly Option<bool> _create = new("--create")
     {
         Description = "Copies the missing definitions and tokens. It replaces none, and copies no rows.",
@@ -99,7 +102,6 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         bool mayCreate
     )
     {
-        var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
         using var other = Connect(context, site);
         SiteContents there;
         try
@@ -118,6 +120,20 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
                 );
             }
 
+            var (copier, source) = target == self ? (client, site.Name) : (other, self);
+            if (mayCreate && await AwaitCopiesAsync(context, copier, source) is { } why)
+            {
+                return (
+                    [],
+                    new(
+                        ExitCodes.Unavailable,
+                        "link-waits",
+                        $"{target} has not caught up: {why}",
+                        "Repeat the command."
+                    )
+                );
+            }
+
             there = await SiteContents.ReadAsync(site.Name, other, context.Cancellation);
         }
         catch (RaftClusterException failed)
@@ -125,6 +141,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             return ([], SiteAddCommand.OfOtherSite(failed, site.Name, "of the link, or specify --their-endpoints"));
         }
 
+        var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
         var (from, to) = target == self ? (there, here) : (here, there);
         var ignored = context.Parsed.GetValue(_ignore) ?? [];
         var open = new List<SiteGap>();
@@ -149,7 +166,14 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             return FailAsUnknown(context, sites, name);
         }
 
-        var (open, failure) = await CompareAsync(context, client, self, site, target: self, mayCreate: true);
+        var (open, failure) = await CompareAsync(
+            context,
+            client,
+            self,
+            site,
+            target: self,
+            mayCreate: context.Parsed.GetValue(_create)
+        );
         if (failure is not null)
         {
             return failure.Report(terminal, context.Json);
@@ -177,6 +201,39 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         }
 
         return ExitCodes.Ok;
+    }
+
+    /// <summary>
+    /// Waits until a site has copied the shared tables. A new cluster takes the rows of the lost one for its own
+    /// writes, so a subscription that began earlier would deliver them again.
+    /// </summary>
+    /// <returns>Why it gave up; null once the copies are complete.</returns>
+    private async Task<string?> AwaitCopiesAsync(CommandContext context, RaftClusterClient copier, string source)
+    {
+        var (time, said) = (terminal.Time, (string?)null);
+        for (var workedAt = time.GetTimestamp(); ; await Task.Delay(_poll, time, context.Cancellation))
+        {
+            var link = (await copier.Sites.ListAsync(context.Cancellation)).Items.FirstOrDefault(one =>
+                one.Name == source
+            );
+            var works = link is { Reason: null or "definition" };
+            if (link is null || (works && link.Copying is null))
+            {
+                return link is null ? $"it has no link to {source}" : null;
+            }
+
+            workedAt = works ? time.GetTimestamp() : workedAt;
+            if (time.GetElapsedTime(workedAt) >= context.TimeoutOr(_linkTimeout))
+            {
+                return $"its link to {source} waits: {link.Waits}";
+            }
+
+            if (link.Copying is { } table && table != said && !context.Json)
+            {
+                said = table;
+                await terminal.Error.WriteLineAsync($"raftctl: waiting for the copy of {table}");
+            }
+        }
     }
 
     private static async Task<SiteGap> CreateAsync(SiteGap gap)

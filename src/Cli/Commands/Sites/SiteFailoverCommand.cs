@@ -74,6 +74,15 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
 
         var (isForced, tables) = (context.Parsed.GetValue(_force), await SharedWithAsync(context, client, site));
         await SayAsync(context, FailoverPlan.OfFailover(self, link, tables, isForced));
+        if (isForced && FailoverOf(sites, site) is { To: var earlier } && earlier != self)
+        {
+            await SayAsync(
+                context,
+                $"  This replaces the failover to {earlier}, which keeps the homes that it took until the failback.",
+                $"  {site} then owns and writes the tables that {self} lacks again, apart from those homes."
+            );
+        }
+
         if (!isForced && FailoverOf(sites, site) is null)
         {
             var hint = $"If {site} is lost: raftctl site failover {site} --force --yes";

@@ -150,7 +150,7 @@ internal static class RequestRouter
             // catch up with all other sites. IsHeld records that in the definition, but is set only some time after a
             // restore, and isRestored covers that gap.
             var mustCatchUp = definition.Sharing.IsHeld || isRestored;
-            return mustCatchUp ? RejectedUntilCaughtUp(route, definition, home) : route;
+            return mustCatchUp ? RejectedUntilCaughtUp(rows, route, definition, home) : route;
         }
 
         // 3. Another site is the home. It must still share the table, and be linked with this one.
@@ -214,14 +214,22 @@ internal static class RequestRouter
         };
     }
 
-    private static HomeRoute RejectedUntilCaughtUp(HomeRoute route, TableDefinition definition, string home)
+    private static HomeRoute RejectedUntilCaughtUp(
+        IRowReader rows,
+        HomeRoute route,
+        TableDefinition definition,
+        string home
+    )
     {
+        var failovers = KnownFailovers.Read(rows);
+        var command = definition.Sites.FirstOrDefault(site => failovers.HasTakenOver(home, site)) is { } standby
+            ? $"site failover {standby} --force --yes"
+            : $"table home {route.Table} {HomeDefinition.SiteOf(definition.Homes, [])} --force";
         var why =
             $"the site {home} writes the row once it has synchronized with all sites of {route.Table}, "
             + "since it was restored, has just got the table, or has started with --strict-homes; "
             + "nothing was done. "
-            + $"If they can't be reached, run 'raftctl table home {route.Table} "
-            + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there";
+            + $"If they can't be reached, run 'raftctl {command}' there";
         return Rejected(route, why) with { IsCatchingUp = true };
     }
 

@@ -113,7 +113,14 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
             ),
             { Phase: <= FailoverPhase.Standby } running => (running, null),
             // This cancels a failback that has not handed the homes back.
-            { IsStandby: true } returning => (returning with { Turn = turn, Phase = FailoverPhase.Standby }, null),
+            { IsStandby: true } returning => (
+                returning with
+                {
+                    Turn = turn,
+                    Phase = PhaseAfterCancelling(returning),
+                },
+                null
+            ),
             _ when SiteRow.Read(rows, site) is not { } row || link?.HasFailed(row) == true => (
                 null,
                 $"a planned failover needs the link to {site}, and {link?.Fault?.Message ?? "there is none"}. "
@@ -121,6 +128,14 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
             ),
             _ => (new SiteFailover(site, self, turn, FailoverPhase.Preparing, IsForced: false), null),
         };
+
+        // The failback may itself have interrupted the failover, before all homes were here.
+        FailoverPhase PhaseAfterCancelling(SiteFailover returning) =>
+            SitePageBuilder
+                .SharedTables(rows, request.Node.Definitions)
+                .Any(table => table.Definition.Homes.Any(home => home.Site == returning.Site))
+                ? FailoverPhase.Stopping
+                : FailoverPhase.Standby;
     }
 
     private (SiteFailover? Failover, string? WhyNot) FailBack(KnownFailovers known, string self) =>

@@ -29,13 +29,14 @@ internal sealed class FailoverSteps(
     /// <summary>A site that keeps up confirms a write within this time, even if both links are idle.</summary>
     private static readonly TimeSpan _maxBacklogAge = 4 * SiteClient.LongPollTime;
 
-    /// <summary>The tables that both sites share.</summary>
+    /// <summary>The tables that this site shares with the standby, or as the standby with the active site.</summary>
     private List<Table> Tables =>
         field ??= [
             .. SitePageBuilder
                 .SharedTables(rows, local.Definitions)
                 .Where(table =>
-                    table.Definition.Sites.Contains(failover.Site) && table.Definition.Sites.Contains(failover.To)
+                    table.Definition.Sites.Contains(failover.Site)
+                    && (self != failover.Site || table.Definition.Sites.Contains(failover.To))
                 ),
         ];
 
@@ -59,6 +60,15 @@ internal sealed class FailoverSteps(
         return self == failover.To ? AtActiveSite(failover.Site) : AtStandby(failover.To);
     }
 
+    /// <summary>
+    /// The homes to hand back after a failback at a third site, whose forced failover had replaced this site's; null
+    /// while that is not due.
+    /// </summary>
+    public IEnumerable<HomeMove>? FindLeftovers() =>
+        failover.Phase == FailoverPhase.Ended && (WhyUnheard(failover.Site) ?? WhyNotHandBack()) is null
+            ? HandBack()
+            : null;
+
     private FailoverStep AtActiveSite(string site) =>
         failover.Phase switch
         {
@@ -75,6 +85,7 @@ internal sealed class FailoverSteps(
             ),
             // A third site may still hand a home to the lost one.
             FailoverPhase.Standby when failover.IsForced => Stay() with { Moves = Take() },
+            FailoverPhase.Standby when TakesSteps(site) => Stay() with { Moves = TakeUnwritten() },
             FailoverPhase.Returning when TakesSteps(site) => Stay(WhyUnheard(site) ?? $"{site} has yet to catch up"),
             FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyUnheard(site)),
             FailoverPhase.Ready => Advance(FailoverPhase.Returned, WhyUnheard(site) ?? WhyNotHandBack(), HandBack()),
@@ -180,6 +191,22 @@ internal sealed class FailoverSteps(
 
     private IEnumerable<HomeMove> Take() => Move((_, home) => home.Site == failover.Site, self, from: null);
 
+    /// <summary>
+    /// Takes the new prefixes and tables that a definition has given to the standby, which may be down. It learns of
+    /// the failover before it learns of those, so it has written none of their rows.
+    /// </summary>
+    private IEnumerable<HomeMove> TakeUnwritten()
+    {
+        var copied = (SiteRow.Read(rows, failover.Site)?.Copied ?? []).Select(static copy => copy.Table);
+        var advertised = (linkOf(failover.Site)?.AdvertisedTables ?? []).Select(static table => table.Name);
+        var known = copied.Concat(advertised).ToHashSet(StringComparer.Ordinal);
+        return Move(
+            (table, home) => home.Site == failover.Site && (home.From == self || !known.Contains(table.Name)),
+            self,
+            from: null
+        );
+    }
+
     /// <summary>A block would wait for the lost site.</summary>
     private static HomeMove Unblocked(HomeMove move) =>
         move with
@@ -188,22 +215,23 @@ internal sealed class FailoverSteps(
         };
 
     private IEnumerable<HomeMove> HandOver() =>
-        Move((sharing, home) => home.Site == self && !sharing.IsHeld, failover.To, from: self);
+        Move((table, home) => home.Site == self && !table.Definition.Sharing.IsHeld, failover.To, from: self);
 
     private IEnumerable<HomeMove> HandBack()
     {
         var taken = KnownFailovers.Read(rows).Taken.ToHashSet();
         return Move(
-            (sharing, home) =>
-                home.Site == self && taken.Contains(new TakenHome(failover.Site, sharing.Base, home.Prefix)),
+            (table, home) =>
+                home.Site == self
+                && taken.Contains(new TakenHome(failover.Site, table.Definition.Sharing.Base, home.Prefix)),
             failover.Site,
             from: self
         );
     }
 
-    private IEnumerable<HomeMove> Move(Func<TableSharing, TableHome, bool> isMoved, string to, string? from) =>
+    private IEnumerable<HomeMove> Move(Func<Table, TableHome, bool> isMoved, string to, string? from) =>
         Tables.Select(table => new HomeMove(
             table,
-            HomeDefinition.Move(table.Definition, home => isMoved(table.Definition.Sharing, home), to, from)
+            HomeDefinition.Move(table.Definition, home => isMoved(table, home), to, from)
         ));
 }

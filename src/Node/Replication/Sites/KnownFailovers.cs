@@ -88,7 +88,10 @@ internal sealed record KnownFailovers(
         var merged = this with { All = [.. all] };
         return merged with
         {
-            Taken = Taken.RemoveAll(home => !merged.HasTakenOver(self, home.From)),
+            // If a third site has taken the standby over since, the homes stay listed until they are handed back.
+            Taken = Taken.RemoveAll(home =>
+                !all.Exists(one => one.Site == home.From && (one.IsStandby || one.To != self))
+            ),
             StandbyOf = merged.Of(self) is { IsStandby: true } own ? own.To : null,
         };
     }

@@ -44,6 +44,8 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// <summary>How many attempts have failed since the link started.</summary>
     public long Failures { get; init; }
 
+    public long StartedAt { get; } = CaughtUpAt;
+
     /// <summary>The table that is being copied; null for none.</summary>
     public string? Copying { get; init; }
 

@@ -43,7 +43,10 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         var link = linkOf(site.Name) ?? LinkState.NotContacted(local.Time);
         if (link.LastResponseAt is not { } respondedAt)
         {
-            return link.HasFailed(site) ? null : $"{site.Name} has not responded yet";
+            // A silent site costs a timeout at each of its addresses.
+            return link.HasFailed(site) || local.Time.GetElapsedTime(link.StartedAt) > _maxSilence
+                ? null
+                : $"{site.Name} has not responded yet";
         }
 
         var isGone = link.HasFailed(site) && local.Time.GetElapsedTime(respondedAt) > _maxSilence;

@@ -62,11 +62,34 @@ internal sealed partial class SiteService
                     return;
                 }
             }
+
+            await HandBackLeftoversAsync(known, leadershipEnded);
         }
         catch (LinkException changed) when (changed.Reason == LinkReason.Starting)
         {
             // A link or a client has changed what the step was decided by.
             Wake();
+        }
+    }
+
+    private async Task HandBackLeftoversAsync(KnownFailovers known, CancellationToken leadershipEnded)
+    {
+        foreach (var failover in known.All.Where(one => known.Taken.Any(home => home.From == one.Site)))
+        {
+            string self;
+            IEnumerable<HomeMove>? moves;
+            using (var rows = _local.Store.Read())
+            {
+                self = OwnSite.Read(rows)!.Name;
+                moves = new FailoverSteps(_local, rows, failover, self, LinkOf).FindLeftovers();
+            }
+
+            if (moves is not null)
+            {
+                _ = await _local.MoveHomesAsync(self, known, moves, leadershipEnded);
+                var rest = known.Taken.RemoveAll(home => home.From == failover.Site);
+                await _local.StoreAsync(known with { Taken = rest }, leadershipEnded);
+            }
         }
     }
 

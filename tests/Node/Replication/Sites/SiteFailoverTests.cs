@@ -207,6 +207,43 @@ public sealed class SiteFailoverTests
     }
 
     [Fact]
+    public async Task New_homes_of_a_standby_that_is_away_wait_for_its_failback()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await RunAsync(us, "site failover eu --yes");
+        await SeparateAsync(eu, us);
+
+        await us.WriteAsync("PUT", Table, Homes.Replace("\"us/\"", "\"de\":\"eu\",\"us/\"", StringComparison.Ordinal));
+        await us.WriteAsync("PUT", "/v1/tables/new", Homes);
+
+        await UntilAsync(async () => await ClaimAsync(us, "de1") == 201);
+        await UntilAsync(async () => (await us.SendAsync("PUT", "/v1/tables/new/rows/a", "{}")).Status == 201);
+        await LinkAsync(eu, us);
+        await RunAsync(us, "site failback eu --no-check --yes");
+        Assert.Equal((412, 201), (await ClaimAsync(eu, "de1"), await ClaimAsync(eu, "de2")));
+        await eu.WriteAsync("PUT", "/v1/tables/new/rows/a", "{}", "Raft-Site: here", "If-Match: *");
+    }
+
+    [Fact]
+    public async Task Homes_return_also_from_a_site_whose_failover_was_replaced()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
+        await RunAsync(us, "site failover eu --yes");
+        await ap.HasHomeAsync("us");
+
+        var plan = await RunAsync(ap, "site failover eu --force --yes");
+        await RunAsync(ap, "site failback eu --yes");
+
+        Assert.Contains("replaces the failover to us", plan, StringComparison.Ordinal);
+        await eu.HasHomeAsync("eu");
+    }
+
+    [Fact]
     public async Task Site_is_unfit_while_it_lacks_an_old_write_of_a_reachable_one()
     {
         await using var eu = await StartAsync("eu");
@@ -302,6 +339,8 @@ public sealed class SiteFailoverTests
         await using (var lost = await StartAsync("eu"))
         {
             await ShareAsync(Homes, lost, us);
+            await us.SetAsync("old", "{}");
+            await us.WriteAsync("PUT", "/v1/subscriptions/mail", """{"table":"t"}""");
         }
 
         await RunAsync(us, "site failover eu --force --yes");
@@ -309,11 +348,12 @@ public sealed class SiteFailoverTests
         await using var eu = await StartAsync("eu");
         await RunAsync(us, "site remove eu");
         await LinkAsync(eu, us);
-        await eu.HasTableAsync("t");
 
         await RunAsync(us, "site failback eu --create --yes");
 
         Assert.Equal((412, 201), (await ClaimAsync(eu, "a"), await ClaimAsync(eu, "b")));
+        var events = (await eu.SendAsync("POST", "/v1/subscriptions/mail/take?wait=60s")).Json.GetProperty("events");
+        Assert.Equal("b", Assert.Single(events.EnumerateArray()).GetProperty("key").GetString());
     }
 
     /// <summary>Cuts two sites, and waits until a request of each link has failed.</summary>
