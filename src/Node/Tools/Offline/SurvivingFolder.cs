@@ -74,6 +74,10 @@ internal sealed record SurvivingFolder(string Path)
 
     public bool IsHalfRecovered => Identity is { } own && File.Exists(DataFolder.UnfinishedRecoveryOf(Path, own.Epoch));
 
+    /// <summary>Whether its only sound rows are those that a recovery has built, and not yet switched to.</summary>
+    private bool HasOnlyRecoveredRows =>
+        Stores.RemoveAll(store => !store.IsSound) is [{ IsAside: true } rows] && rows.Position.Index == Last.Index;
+
     private long? LogBase { get; init; }
 
     /// <summary>The first entry of an unreadable end of the log, if the operator has given that end up.</summary>
@@ -128,7 +132,9 @@ internal sealed record SurvivingFolder(string Path)
     }
 
     /// <summary>Whether an entry that is to be skipped is gone from the log already.</summary>
-    public bool HasLeftOut(long index) => index == AbandonedFrom || (IsHalfRecovered && index <= Pointer!.Index);
+    public bool HasLeftOut(long index) =>
+        index == AbandonedFrom
+        || (IsHalfRecovered && (index <= Pointer!.Index || index > Last.Index || HasOnlyRecoveredRows));
 
     public SurvivingFolder WithProblem(string problem) => this with { Problems = Problems.Add(problem) };
 
