@@ -22,8 +22,10 @@ internal static partial class TestCommand
     private const string TokenOption = "--admin-token-file=";
 
     /// <summary>With these, a node could touch another cluster, or the harness could not heal it.</summary>
-    private static readonly string[] _reserved =
-        ("node data http peer listen members join cluster-id config exit-with-parent rebuild failover " + "backup-folder backup-url audit-log").Split(' ');
+    private static readonly string[] _reserved = (
+        "node data http peer listen members join cluster-id config exit-with-parent rebuild failover "
+        + "backup-folder backup-url audit-log"
+    ).Split(' ');
 
     /// <summary>The faults that <c>test</c> can inject.</summary>
     public static IReadOnlyList<Fault> Faults { get; } = FaultList.Parse(AllFaults, out _);

@@ -274,6 +274,19 @@ public sealed class UndoCommandTests
         );
     }
 
+    [Fact]
+    public async Task Dropped_table_comes_back_ensured()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("POST", "/v1/tables/t/ensure", """{"columns":[{"name":"s","type":"string"}]}""");
+        var before = node.Store.Applied.Revision;
+        await node.SendAsync("DELETE", "/v1/tables/t");
+
+        await UndoAsync(node, before, ExitCodes.Ok);
+
+        Assert.True((await node.GetAsync("/v1/tables/t")).Json.GetProperty("ensured").GetBoolean());
+    }
+
     private static async Task<string> RowsAsync(TestNode node) =>
         string.Join(
             ' ',

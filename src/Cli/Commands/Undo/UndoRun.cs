@@ -56,6 +56,11 @@ internal sealed class UndoRun(
             // The indexes come before the rows, so that no client can take a unique value a second time.
             var ifAbsent = new WriteOptions { When = Precondition.Absent };
             _ = await live.Tables.ReplaceAsync(Table, Unshared(table), ifAbsent, context.Cancellation);
+            if (table.Ensured == true)
+            {
+                _ = await live.Tables.EnsureSchemaAsync(Table, Unshared(table), cancellation: context.Cancellation);
+            }
+
             foreach (var index in indexes)
             {
                 _ = await EnsureAsync(index);
