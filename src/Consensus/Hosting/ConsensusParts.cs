@@ -105,12 +105,13 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             (folder, why) => Log.CopyLeft(logger, folder, why)
         );
         var receiver = _receiver = CreateSnapshotReceiver(options, storage, stop, logger);
+        var retention = new Retention(log, core.Peers, snapshots, () => raft.IsLeading ? votes.Term : null, options, time, logger);
         _compactor = new LogCompactor(
             rows,
             log,
             storage.CommitMarker,
             configurations,
-            new Retention(log, core.Peers, snapshots, () => raft.IsLeading ? votes.Term : null, options, time, logger),
+            retention.Enforce,
             options,
             stopOnStoreFailure,
             time,

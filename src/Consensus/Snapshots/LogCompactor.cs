@@ -10,12 +10,13 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// to disk, which is this node's snapshot, and drops the log before them. While the disk is low, it does so as soon as
 /// that frees a segment. Between snapshots it records how far the log is committed.
 /// </summary>
+/// <param name="firstHeld">Given the first entry that this node keeps, returns the first that any member holds.</param>
 internal sealed partial class LogCompactor(
     IStateMachine machine,
     IRaftLog log,
     CommitMarker commitMarker,
     ConfigurationStore configurations,
-    Retention retention,
+    Func<long, long> firstHeld,
     ConsensusOptions options,
     Action<int, string> stop,
     TimeProvider time,
@@ -115,7 +116,7 @@ internal sealed partial class LogCompactor(
 
     private void Truncate()
     {
-        var first = retention.Enforce(_keptAnyway);
+        var first = firstHeld(_keptAnyway);
         if (first > Math.Max(_droppedBefore, log.FirstIndex))
         {
             // The entries may include lists of members, and the last of those must outlive them.

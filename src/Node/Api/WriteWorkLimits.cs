@@ -210,7 +210,7 @@ internal static class WriteWorkLimits
     /// </summary>
     private static IRowReader ReadWithoutCharge(RequestContext request)
     {
-        var rows = request.Node.Store.Read();
+        var rows = request.ReadRows();
         rows.ChargeTo(new ScanCounter(request));
         return rows;
     }

@@ -48,7 +48,7 @@ internal sealed partial class Call
             _firstKeys = keysOf(part);
             Top.Advance(api.Time.GetElapsedTime(0));
         }
-        else if (Top.Sample() is > 0 and var weight)
+        else if (Top.DrawWeight() is > 0 and var weight)
         {
             CountUse(keysOf(part), scanned: 0, weight);
         }
@@ -63,7 +63,7 @@ internal sealed partial class Call
         }
 
         Top.Advance(api.Time.GetElapsedTime(0, started) + took);
-        var weight = Top.Sample();
+        var weight = Top.DrawWeight();
         if (weight > 0)
         {
             CountUse(_firstKeys ??= KeysInTarget(), _scanned, weight);

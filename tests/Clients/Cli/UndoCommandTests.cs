@@ -243,7 +243,7 @@ public sealed class UndoCommandTests
     }
 
     [Fact]
-    public async Task Another_default_is_reverted_another_expiry_is_named_and_omitted_values_stay()
+    public async Task Default_is_reverted_expiry_is_named_and_omitted_values_stay()
     {
         const string Table = "/v1/tables/t";
         const string Paid = """{"name":"paid","type":"boolean","default":false}""";

@@ -15,6 +15,8 @@ public sealed partial class BackgroundTaskLintTests
         "_attempt",
         "_lastSent",
         "_written",
+        // The log shares a probe among all who wait for it, and never fails it.
+        "_probe",
     ];
 
     [Fact]

@@ -27,7 +27,7 @@ internal static class NodeView
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api), ResponseJson.Default.NodeBody));
+        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api, ReadFailedIndexes(call)), ResponseJson.Default.NodeBody));
     }
 
     /// <summary>Handles <c>GET /v1/node/log</c>.</summary>
@@ -57,7 +57,7 @@ internal static class NodeView
         return call.EndAsync(Encoding.UTF8.GetBytes(string.Concat(call.Api.Diagnosis.Log.Read((int)lines))));
     }
 
-    private static NodeBody Read(HttpServices api)
+    private static NodeBody Read(HttpServices api, string[] failedIndexes)
     {
         var options = api.Options;
         var history = RetainedHistory.Of(api);
@@ -85,7 +85,7 @@ internal static class NodeView
                 api.Failures.ReadRecent(),
                 static error => new InternalErrorBody(error.Source, error.Reason, error.At, error.Count)
             ),
-            FailedIndexes: ReadFailedIndexes(api),
+            FailedIndexes: failedIndexes,
             Copies: ReadReplica(api),
             Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(
@@ -120,9 +120,9 @@ internal static class NodeView
         );
     }
 
-    private static string[] ReadFailedIndexes(HttpServices api)
+    private static string[] ReadFailedIndexes(Call call)
     {
-        using var rows = api.Store.Read();
+        using var rows = call.ReadRows();
         var failed = TableIndex.All(rows).Where(static each => each.Index.State == IndexState.Failed);
         return [.. failed.Take(100).Select(static each => $"{each.Table}/{each.Index.Name}")];
     }

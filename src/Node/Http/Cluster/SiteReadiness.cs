@@ -21,7 +21,7 @@ internal static class SiteReadiness
 
     public static async ValueTask<Check> CheckAsync(Call call, bool asksLeader)
     {
-        using (var rows = call.Api.Store.Read())
+        using (var rows = call.ReadRows())
         {
             if (call.Api.Sites is not { IsLeader: false } || SiteRow.ReadAll(rows).Others.IsEmpty)
             {

@@ -41,7 +41,7 @@ internal sealed class RequestTop
 
     /// <summary>Draws whether to count one use of a key.</summary>
     /// <returns>How many uses it stands for; 0 if it is left out.</returns>
-    public int Sample()
+    public int DrawWeight()
     {
         var weight = 1 << Math.Clamp(Volatile.Read(ref _samples) / SamplesPerStep, 0, 30);
         if ((Random.Shared.Next() & (weight - 1)) != 0)
@@ -53,7 +53,7 @@ internal sealed class RequestTop
         return weight;
     }
 
-    /// <summary>Counts one use of a key, with the weight that <see cref="Sample"/> has drawn.</summary>
+    /// <summary>Counts one use of a key, with the weight that <see cref="DrawWeight"/> has drawn.</summary>
     public void Count(BusyKey use, int weight)
     {
         lock (_gate)

@@ -13,7 +13,7 @@ public sealed class RequestTopTests
         for (var use = 0; use < 2_500_000; use++)
         {
             _top.Advance(TimeSpan.FromSeconds(use / 50_000));
-            if (_top.Sample() is > 0 and var weight)
+            if (_top.DrawWeight() is > 0 and var weight)
             {
                 samples++;
                 _top.Count(Use(use % 10 == 0 ? "hot" : $"{use}"), weight);

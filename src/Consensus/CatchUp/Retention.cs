@@ -1,8 +1,9 @@
 using DotNext.Net.Cluster;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Snapshots;
 
-namespace RaftCluster.Node.Consensus.Snapshots;
+namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
 /// Decides how much of this node's disk others may hold: the log for lagging members, and copies of the rows for
