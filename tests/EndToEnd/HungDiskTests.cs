@@ -69,6 +69,26 @@ public sealed class HungDiskTests : ClusterTests
         Assert.Contains("has a stalled disk", (await TransferAsync(leader, hung)).Text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Merged_write_that_waits_for_the_disk_ends_with_its_true_outcome()
+    {
+        const string row = "/v1/tables/carts/rows/a";
+        var hung = await PrepareAsync(leads: false);
+        await hung.Client.SendAsync(HttpMethod.Put, "/v1/tables/carts", """{"leaderless":{},"conflicts":"merge"}""");
+        await Eventually.HoldsAsync(
+            "the table takes writes",
+            async () => (await hung.Client.SendAsync(HttpMethod.Put, row, "{}")).Status < 300
+        );
+
+        NodeShim.Hang(Cluster.Folder, hung.Id, Writes);
+        var write = await hung.Client.SendAsync(HttpMethod.Put, row, """{"tea":1}""");
+        NodeShim.Hang(Cluster.Folder, hung.Id, DiskCalls.None);
+
+        await Cluster.ReadyAsync();
+        var isStored = (await GetAsync(hung, $"{row}?r=all")).Text.Contains("tea", StringComparison.Ordinal);
+        Assert.True(write.Outcome == "unknown" || (write.Outcome == "not-applied" && !isStored), write.ToString());
+    }
+
     private static async Task AssertWithdrawnAsync(NodeProcess node)
     {
         await node.SaysAsync("since its disk is stalled");

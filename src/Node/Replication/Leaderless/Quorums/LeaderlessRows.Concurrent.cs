@@ -38,12 +38,14 @@ internal sealed partial class LeaderlessRows
         QuorumRecords records,
         RowVersions readRow,
         VersionedWrite write,
-        RowOptions options
+        RowOptions options,
+        CancellationToken cancellation
     )
     {
         // The callback StampAndStore, below, builds the version and assigns "stamped". If it gives up without doing
         // so, the client gets this error, which says that no replica was written.
-        var nothingWritten = TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
+        var quorum = options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true);
+        var nothingWritten = TooFew(responded: 0, quorum);
         var stamped = new StampedWrite(nothingWritten);
 
         // The callback needs readRow in encoded form, which is usually the quorum's record. But a write with a context
@@ -51,7 +53,22 @@ internal sealed partial class LeaderlessRows
         var mayHaveReadAllReplicas = write.MergedRowContext is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         ExceptionDispatchInfo? failure = null;
-        await replica.WriteAsync([new ReplicaWrite(storageKey, TryStampAndStore)]);
+        var (gate, isAbandoned) = (new Lock(), false);
+        try
+        {
+            await replica.WriteAsync([new ReplicaWrite(storageKey, TryStampAndStore)]).WaitAsync(cancellation);
+        }
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        {
+            // The disk may hang. A callback that has not run must never run, because the request's memory is released.
+            lock (gate)
+            {
+                isAbandoned = true;
+                var unconfirmed = new RowOutcome.Unconfirmed(0, quorum.Needed, quorum.ReplicaSet.Replicas);
+                stamped = new StampedWrite(stamped.Rejection ?? unconfirmed);
+            }
+        }
+
         failure?.Throw();
         return stamped;
 
@@ -60,7 +77,10 @@ internal sealed partial class LeaderlessRows
         {
             try
             {
-                return StampAndStore(stored);
+                lock (gate)
+                {
+                    return isAbandoned ? stored : StampAndStore(stored);
+                }
             }
             catch (Exception thrown) when (TaskFailures.IsContained(thrown))
             {

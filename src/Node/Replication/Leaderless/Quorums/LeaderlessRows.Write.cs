@@ -108,7 +108,7 @@ internal sealed partial class LeaderlessRows
         else
         {
             // It is added next to the concurrent versions, or merged into the columns.
-            stamped = await AddVersionAsync(replica, storageKey, records, row, write, options);
+            stamped = await AddVersionAsync(replica, storageKey, records, row, write, options, cancellation);
         }
 
         if (stamped.Rejection is not null)
