@@ -47,7 +47,7 @@ internal static class FailoverCommand
     /// <summary>
     /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
     /// </summary>
-    /// <returns>Null if no node responds that is neither drained nor being rebuilt.</returns>
+    /// <returns>Null if no node responds that is not drained, stalled or being rebuilt.</returns>
     private static async Task<string?> BestCandidateAsync(CommandContext context, RaftClusterClient client)
     {
         var views = await Task.WhenAll(
@@ -64,7 +64,7 @@ internal static class FailoverCommand
 
         return views
             .Select(view => view.Status)
-            .Where(status => status is { Drained: false, Rebuilding: null })
+            .Where(status => status is { Drained: false, Rebuilding: null, DiskHealth: not "stalled" })
             .OrderByDescending(status => status!.LastIndex)
             .ThenBy(status => status!.Node, StringComparer.Ordinal)
             .FirstOrDefault()

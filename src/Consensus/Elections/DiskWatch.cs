@@ -109,7 +109,10 @@ internal sealed partial class DiskWatch(
             _rules.Tick(
                 new DiskView(log.Syncs.Count, isSyncing, log.Syncs.Median, Applying(), peers.VoterNames, jitter)
             );
-            if (_rules.NeedsProbe(IsOtherWritePending()))
+
+            // A leader must learn that its own disk hangs too, before it steps down for its followers' silence.
+            var awaitsCommit = raft.IsLeading && log.LastIndex > progress.Committed;
+            if (_rules.NeedsProbe(IsOtherWritePending() || awaitsCommit))
             {
                 _probe = log.ProbeAsync();
             }
