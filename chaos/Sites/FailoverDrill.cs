@@ -134,7 +134,7 @@ internal sealed class FailoverDrill(IReadOnlyList<string> sites, SendAsUser send
     private Task DrainAsync(int site) =>
         until(async () =>
         {
-            var taken = await InsistAsync(site, "POST", $"{Queue}/take?most=1000&wait=100ms");
+            var taken = await InsistAsync(site, "POST", $"{Queue}/take?most=1000");
             if (taken.GetProperty("events").EnumerateArray().ToList() is { Count: > 0 } events)
             {
                 _events.UnionWith(events.Select(one => (site, one.GetProperty("after").GetProperty("v").GetInt32())));
