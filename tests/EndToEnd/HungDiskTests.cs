@@ -89,6 +89,21 @@ public sealed class HungDiskTests : ClusterTests
         Assert.True(write.Outcome == "unknown" || (write.Outcome == "not-applied" && !isStored), write.ToString());
     }
 
+    [Fact]
+    public async Task Healthy_voter_is_not_removed_just_after_an_idle_one_has_hung()
+    {
+        var hung = await PrepareAsync(leads: false);
+        var leader = await Cluster.LeaderAsync();
+        var healthy = Cluster.Others(leader).First(node => node != hung);
+
+        NodeShim.Hang(Cluster.Folder, hung.Id, Writes);
+        var removal = await leader.Client.SendAsync(HttpMethod.Delete, $"/v1/members/{healthy.Id}", body: null);
+        NodeShim.Hang(Cluster.Folder, hung.Id, DiskCalls.None);
+
+        Assert.Equal(409, removal.Status);
+        Assert.Contains("its disk is stalled", removal.Text, StringComparison.Ordinal);
+    }
+
     private static async Task AssertWithdrawnAsync(NodeProcess node)
     {
         await node.SaysAsync("since its disk is stalled");

@@ -23,7 +23,12 @@ internal static class FailoverCommand
                 globals,
                 async (context, client) =>
                 {
-                    var node = context.Parsed.GetValue(to) ?? await BestCandidateAsync(context, client);
+                    var views = await Task.WhenAll(
+                        context.Nodes.Select(at =>
+                            NodeView.QueryAsync(client, at, context.QueryTimeout, context.Cancellation)
+                        )
+                    );
+                    var node = context.Parsed.GetValue(to) ?? BestCandidate(views);
                     if (node is null)
                     {
                         return context.Fail(
@@ -34,9 +39,17 @@ internal static class FailoverCommand
                         );
                     }
 
+                    // The leader that is to be replaced may accept the order, and then wait for its disk.
+                    var endpoints = views
+                        .OrderBy(view => view.Status?.Node != node)
+                        .ThenBy(view => view.Status is null or { DiskHealth: "stalled" })
+                        .Select(view => view.Url);
+                    using var direct = new RaftClusterClient(
+                        globals.ClientOptions(context.Parsed, terminal, [.. endpoints])
+                    );
                     return await LeaderCommand.ShowAsync(
                         context,
-                        await client.FailOverAsync(node, context.Cancellation)
+                        await direct.FailOverAsync(node, context.Cancellation)
                     );
                 }
             )
@@ -48,11 +61,8 @@ internal static class FailoverCommand
     /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
     /// </summary>
     /// <returns>Null if no node responds that is not drained, stalled or being rebuilt.</returns>
-    private static async Task<string?> BestCandidateAsync(CommandContext context, RaftClusterClient client)
+    private static string? BestCandidate(NodeView[] views)
     {
-        var views = await Task.WhenAll(
-            context.Nodes.Select(at => NodeView.QueryAsync(client, at, context.QueryTimeout, context.Cancellation))
-        );
         // If no node reported its status and one denied access, report the denial.
         if (
             views.All(view => view.Status is null)

@@ -105,7 +105,15 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             (folder, why) => Log.CopyLeft(logger, folder, why)
         );
         var receiver = _receiver = CreateSnapshotReceiver(options, storage, stop, logger);
-        var retention = new Retention(log, core.Peers, snapshots, () => raft.IsLeading ? votes.Term : null, options, time, logger);
+        var retention = new Retention(
+            log,
+            core.Peers,
+            snapshots,
+            () => raft.IsLeading ? votes.Term : null,
+            options,
+            time,
+            logger
+        );
         _compactor = new LogCompactor(
             rows,
             log,

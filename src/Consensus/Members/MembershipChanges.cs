@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Security.Cryptography;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
@@ -47,6 +48,8 @@ internal sealed partial class MembershipChanges(
     private const string AnotherChange = "another change of the membership is under way";
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
+
+    private static readonly TimeSpan _diskTestTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ReplicaGate _replicas = new(rules, time);
 
@@ -122,6 +125,11 @@ internal sealed partial class MembershipChanges(
                 return LeadsIn(term) ? rejection : new MembershipResponse.NotLeader();
             }
 
+            if (await TestRemainingDisksAsync(change, next, cancellation) is { } unsafeChange)
+            {
+                return await FinishWithoutProposalAsync(change, unsafeChange, cancellation);
+            }
+
             // 3. Check the rules again, propose the new configuration, and wait for its commit.
             var response = await CommitAsync(term, preparedUnder, change, cancellation);
             if (verdict.Warning is not { } warning || response is not MembershipResponse.Done { Changed: true } done)
@@ -188,6 +196,62 @@ internal sealed partial class MembershipChanges(
 
             await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    /// <summary>
+    /// Before a voter goes, has the others sync. Heartbeats need no disk, so in an idle cluster a voter passes for
+    /// healthy until it has noticed a hang itself.
+    /// </summary>
+    private async Task<MembershipDecision.Reject?> TestRemainingDisksAsync(
+        MemberChange change,
+        ClusterConfiguration next,
+        CancellationToken cancellation
+    )
+    {
+        var remaining = peers.Others.RemoveAll(peer => next.Find(peer.Member.Id) is not { IsVoter: true });
+        if (remaining.Length == peers.Others.Length)
+        {
+            return null;
+        }
+
+        var hangs = await Task.WhenAll(remaining.Select(peer => DiskHangsAsync(peer, cancellation)));
+        var hung = remaining.Where((_, at) => hangs[at]).Select(peer => peer.Member.Id).ToList();
+        var view = View;
+        return hung.Count == 0
+            ? null
+            : rules.Decide(view with { HealthOf = Tested }, change) as MembershipDecision.Reject;
+
+        MemberHealth Tested(string id) =>
+            hung.Contains(id) ? view.HealthOf(id) with { IsStalled = true } : view.HealthOf(id);
+    }
+
+    private async Task<bool> DiskHangsAsync(PeerMember peer, CancellationToken cancellation)
+    {
+        var (term, startedAt) = (persistent.LeaderTerm, Stopwatch.GetTimestamp());
+        var (match, query) = (peer.MatchIndex(term), new DiskQuery(DiskHealth.Ok, Waited: TimeSpan.FromHours(1)));
+        try
+        {
+            // A busy disk is not tested, and shows by its acknowledgements that it works.
+            while (
+                peer.Status == ClusterMemberStatus.Available
+                && !(await peer.Link!.CompareDiskAsync(query, cancellation)).HasSynced
+                && peer.MatchIndex(term) == match
+            )
+            {
+                if (Stopwatch.GetElapsedTime(startedAt) > _diskTestTimeout)
+                {
+                    return true;
+                }
+
+                await Task.Delay(_pause, cancellation);
+            }
+        }
+        catch (PeerUnavailableException)
+        {
+            // The rules judge a silent voter, and one of an older release, by its heartbeats.
+        }
+
+        return false;
     }
 
     // Whether a member that responded recently is recovering or has just failed a request, so that its state may soon

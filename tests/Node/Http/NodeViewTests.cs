@@ -31,7 +31,7 @@ public sealed class NodeViewTests
 
         var json = answer.Json;
         Assert.Equal(
-            ("n1", 9, 700),
+            ("n1", 10, 700),
             (
                 json.GetProperty("node").GetString(),
                 json.GetProperty("protocol").GetInt32(),

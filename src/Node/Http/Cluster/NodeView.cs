@@ -27,7 +27,9 @@ internal static class NodeView
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(Read(api, ReadFailedIndexes(call)), ResponseJson.Default.NodeBody));
+        return call.EndAsync(
+            JsonSerializer.SerializeToUtf8Bytes(Read(api, ReadFailedIndexes(call)), ResponseJson.Default.NodeBody)
+        );
     }
 
     /// <summary>Handles <c>GET /v1/node/log</c>.</summary>

@@ -23,12 +23,12 @@ public sealed class AtMostOnceTests
         var statuses = named.Concat(Enum.GetValues<StatusCode>().Select(static code => new EtcdStatus(code, "any")));
         string[] reads = ["KV/Range", "Election/Leader"];
 
-        // The node checks the token and the user's name before a write starts.
+        // The node checks the token, the user's name and its own disk before a write starts.
         Assert.All(
             methods.Where(method => !method.IsStream && !reads.Contains(method.Name)),
             method =>
                 Assert.Equal(
-                    [EtcdStatus.UserEmpty, EtcdStatus.InvalidToken],
+                    [EtcdStatus.UserEmpty, EtcdStatus.TryAnother, EtcdStatus.InvalidToken],
                     statuses.Select(method.AtMostOnce).Where(IsSentAgain).OrderBy(static status => status.Code)
                 )
         );
