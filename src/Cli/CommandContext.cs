@@ -43,6 +43,9 @@ internal sealed class CommandContext(
     /// <summary>The endpoints that the user specified; empty for a command that needs no cluster.</summary>
     internal ImmutableArray<Uri> Nodes { get; private set; } = [];
 
+    /// <summary>For a further client. A token's file may be a pipe, which can be read only once.</summary>
+    internal RaftClusterOptions? ClientOptions { get; private set; }
+
     /// <summary><see cref="Nodes"/> in the format of RAFT_ENDPOINTS.</summary>
     internal string Endpoints => string.Join(',', Nodes.Select(node => node.AbsoluteUri.TrimEnd('/')));
 
@@ -109,7 +112,7 @@ internal sealed class CommandContext(
                 }
 
                 context.Nodes = nodes;
-                var options = await OptionsAsync(context, globals);
+                var options = context.ClientOptions = await OptionsAsync(context, globals);
                 using var client = new RaftClusterClient(tune?.Invoke(options) ?? options);
                 var file = context.Parsed.GetValue(globals.SessionFile) ?? terminal.Environment("RAFT_SESSION_FILE");
                 using var session = string.IsNullOrEmpty(file) ? null : new SessionFile(file, client, terminal);

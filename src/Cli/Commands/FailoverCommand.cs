@@ -45,7 +45,10 @@ internal static class FailoverCommand
                         .ThenBy(view => view.Status is null or { DiskHealth: "stalled" })
                         .Select(view => view.Url);
                     using var direct = new RaftClusterClient(
-                        globals.ClientOptions(context.Parsed, terminal, [.. endpoints])
+                        context.ClientOptions! with
+                        {
+                            Endpoints = [.. endpoints],
+                        }
                     );
                     return await LeaderCommand.ShowAsync(
                         context,
