@@ -258,7 +258,12 @@ public sealed class UndoCommandTests
         var before = node.Store.Applied.Revision;
         await node.WriteAsync("DELETE", $"{Table}/columns/paid");
         await node.WriteAsync("PUT", $"{Table}/columns/paid", """{"type":"boolean","default":false}""");
-        await node.WriteAsync("PATCH", $"{Table}/rows/a", """{"o":{"x":2}}""");
+        await node.WriteAsync(
+            "PATCH",
+            $"{Table}/rows/a",
+            """{"o":{"x":2}}""",
+            "Content-Type: application/merge-patch+json"
+        );
         await node.WriteAsync("PATCH", $"{Table}/rows/c?ttl=30m");
         var end = node.Store.Applied.Revision;
         await node.WriteAsync("PUT", Table, $$"""{"columns":[{{Address}},{{Paid}}]}""");

@@ -12,7 +12,7 @@ internal static class ClientExamples
     internal static async Task DefineAsync(RaftClusterClient client)
     {
         #region define
-        await client.Tables.EnsureSchemaAsync("users", new TableDefinition
+        await client.Tables.DefineAsync("users", new TableDefinition
         {
             Columns =
             [
@@ -30,7 +30,7 @@ internal static class ClientExamples
         #region start
         using var client = new RaftClusterClient(new Uri("http://127.0.0.1:8001"), new Uri("http://127.0.0.1:8002"));
         await client.PutAsync("config/web", """{"port":80}"""u8.ToArray());
-        await client.Tables.DefineAsync("users", new TableDefinition
+        await client.Tables.EnsureSchemaAsync("users", new TableDefinition
         {
             Columns = [new Column("name", ColumnType.Text), new Column("logins", ColumnType.Number)],
         });
