@@ -92,7 +92,9 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         // A title has fewer cells than the header, so lines above it with as many may be rows.
         List<CsvHeader> RowsAbove(CsvHeader line) =>
             lines.FindAll(each =>
-                each.Line < line.Line && each.Separator == line.Separator && each.Filled >= Math.Max(2, line.Filled)
+                each.Line < line.Line
+                && each.Separator == line.Separator
+                && each.Filled >= Math.Max(isNamed ? 2 : 1, line.Filled)
             );
 
         if (columns is not null)
