@@ -21,7 +21,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     public const string Interrupted = "the run was interrupted before its final checks";
 
     /// <summary>A terminal sends Ctrl-C to the nodes too, but they must run until the faults are healed.</summary>
-    private static readonly string[] _ignoreInterrupt = ["/bin/sh", "-c", "trap '' INT && exec \"$@\"", "sh"];
+    private static readonly string[] _ignoreInterrupt = ["/bin/sh", "-c", "trap '' INT HUP && exec \"$@\"", "sh"];
 
     /// <summary>Logs are truncated often, so that a node that was down needs a snapshot.</summary>
     private static readonly string[] _options =
