@@ -21,7 +21,7 @@ public enum Promotion : byte
     /// <summary>On request.</summary>
     Manual = 2,
 
-    /// <summary>Not at all: it is a read replica.</summary>
+    /// <summary>Not at all.</summary>
     Never = 3,
 }
 
@@ -42,6 +42,15 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
 
     /// <summary>How much it is preferred as the leader.</summary>
     public int Priority => AssignedPriority ?? DefaultPriority;
+
+    /// <summary>
+    /// Whether it is a read replica: a learner that never votes and has no data of its own, so it may vanish at any
+    /// time. This never changes while it is a member.
+    /// </summary>
+    public bool IsReplica { get; init; }
+
+    /// <summary>The zone that its node was started with. Nodes announce it once the cluster has read replicas.</summary>
+    public string? Zone { get; init; }
 
     /// <summary>Its name.</summary>
     public string Id => Member.Id;
@@ -114,6 +123,9 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 
     /// <summary>Whether some member's priority was set, which older versions can't read.</summary>
     public bool HasPriorities => Members.Any(member => member.AssignedPriority is not null);
+
+    /// <summary>Whether some member is a read replica or has a zone, which older versions can't read.</summary>
+    public bool HasReplicasOrZones => Members.Any(member => member.IsReplica || member.Zone is not null);
 
     /// <summary>How many voters make a majority.</summary>
     public int Majority { get; }

@@ -7,7 +7,22 @@ public abstract record MemberChange(string Id)
     /// <summary>A new member, which begins as a learner.</summary>
     /// <param name="Member">Its name and addresses.</param>
     /// <param name="Promotion">How it becomes a voter.</param>
-    public sealed record Add(Member Member, Promotion Promotion) : MemberChange(Member.Id);
+    public sealed record Add(Member Member, Promotion Promotion) : MemberChange(Member.Id)
+    {
+        /// <inheritdoc cref="ConfiguredMember.IsReplica"/>
+        public bool IsReplica { get; init; }
+
+        /// <inheritdoc cref="ConfiguredMember.Zone"/>
+        public string? Zone { get; init; }
+
+        /// <summary>The member that it becomes.</summary>
+        public ConfiguredMember ToLearner() =>
+            new(Member, MemberRole.Learner, IsReplica ? Promotion.Never : Promotion)
+            {
+                IsReplica = IsReplica,
+                Zone = Zone,
+            };
+    }
 
     /// <summary>Changes a member's role, promotion, priority or addresses. Null properties stay unchanged.</summary>
     public sealed record Alter(string Id) : MemberChange(Id)
@@ -26,6 +41,9 @@ public abstract record MemberChange(string Id)
 
         /// <summary>How much it is preferred as the leader. Setting one raises the state version.</summary>
         public int? Priority { get; init; }
+
+        /// <inheritdoc cref="ConfiguredMember.Zone"/>
+        public string? Zone { get; init; }
     }
 
     /// <summary>

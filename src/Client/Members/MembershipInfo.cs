@@ -41,6 +41,9 @@ public sealed record ListedMember
     /// <summary>How the member is promoted to a voter: <c>auto</c>, <c>manual</c> or <c>never</c>.</summary>
     public string? Promote { get; init; }
 
+    /// <summary>Whether it is a read replica: a learner that never votes, and is removed when it stops.</summary>
+    public bool Replica { get; init; }
+
     /// <summary>
     /// How much it is preferred as the leader, from 0 to 1000; null if the cluster has no priorities.
     /// </summary>
@@ -76,8 +79,7 @@ public sealed record ListedMember
 /// <param name="Url">The base URL of its HTTP API, as <c>http://10.0.0.4:8001</c>.</param>
 /// <param name="Peer">Where it listens for the other nodes, as <c>10.0.0.4:7001</c>.</param>
 /// <param name="Promote">
-/// How it gets a vote: <c>auto</c> when it has caught up (the default), <c>manual</c>, or <c>never</c> for a read
-/// replica.
+/// How it gets a vote: <c>auto</c> when it has caught up (the default), <c>manual</c>, or <c>never</c>.
 /// </param>
 public sealed record NewMember(string Id, string Url, string Peer, string? Promote = null);
 

@@ -8,8 +8,10 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The newest format. It adds the members' priorities.</summary>
-    private const byte Format = 5;
+    /// <summary>The newest format. It adds read replicas and zones.</summary>
+    private const byte Format = 6;
+
+    private const byte FormatWithPriorities = 5;
 
     /// <summary>
     /// The format that adds the origin, a random number that a new cluster draws once; 0 means that it has none.
@@ -29,7 +31,7 @@ internal static class ConfigurationCodec
     /// <summary>Stands for a priority that was never set.</summary>
     private const ushort NoPriority = ushort.MaxValue;
 
-    // More than three texts of 255 bytes and the numbers need.
+    // More than two addresses of 255 bytes, two names and the numbers need.
     private const int MaxMemberLength = 800;
 
     public static byte[] Encode(ClusterConfiguration configuration)
@@ -52,9 +54,15 @@ internal static class ConfigurationCodec
             writer.ShortText(member.Id);
             writer.ShortText(Addresses.Format(member.Member.Url));
             writer.ShortText(member.Member.Peer.ToString());
-            if (format == Format)
+            if (format >= FormatWithPriorities)
             {
                 writer.U16(checked((ushort)(member.AssignedPriority ?? NoPriority)));
+            }
+
+            if (format == Format)
+            {
+                writer.U8(member.IsReplica ? (byte)1 : (byte)0);
+                writer.ShortText(member.Zone ?? "");
             }
         }
 
@@ -82,7 +90,12 @@ internal static class ConfigurationCodec
         for (var left = reader.U16(); left > 0; left--)
         {
             var member = ReadMember(ref reader);
-            members.Add(format == Format ? member with { AssignedPriority = ReadPriority(ref reader) } : member);
+            if (format >= FormatWithPriorities)
+            {
+                member = member with { AssignedPriority = ReadPriority(ref reader) };
+            }
+
+            members.Add(format == Format ? ReadReplicaAndZone(ref reader, member) : member);
         }
 
         // Reject trailing bytes, an impossible number of members, and duplicate names.
@@ -104,7 +117,8 @@ internal static class ConfigurationCodec
     private static byte FormatOf(ClusterConfiguration configuration) =>
         configuration switch
         {
-            { HasPriorities: true } => Format,
+            { HasReplicasOrZones: true } => Format,
+            { HasPriorities: true } => FormatWithPriorities,
             { Origin: not 0 } => FormatWithOrigin,
             { HasNames: true } => FormatWithDnsNames,
             _ => FormatWithIpAddresses,
@@ -133,6 +147,24 @@ internal static class ConfigurationCodec
         }
 
         return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion);
+    }
+
+    private static ConfiguredMember ReadReplicaAndZone(ref SpanReader reader, ConfiguredMember member)
+    {
+        var replica = reader.U8();
+        var zone = reader.ShortText();
+        if (replica > 1 || (replica == 1 && member.IsVoter) || (zone != "" && !NodeName.IsValid(zone)))
+        {
+            throw new InvalidDataException(
+                $"a configuration with a member '{member.Id}', role {member.Role}, replica {replica}, zone '{zone}'"
+            );
+        }
+
+        return member with
+        {
+            IsReplica = replica == 1,
+            Zone = zone == "" ? null : zone,
+        };
     }
 
     private static int? ReadPriority(ref SpanReader reader) =>

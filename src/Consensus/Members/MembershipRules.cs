@@ -94,6 +94,11 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     public MembershipDecision Decide(MembershipView view, MemberChange change)
     {
         var decision = DecideByKind(view, change);
+        if (decision is MembershipDecision.Propose proposal)
+        {
+            decision = WithVersionThatReads(view, proposal.Next);
+        }
+
         // Older releases can't read a configuration with DNS names (HasNames). If the current one has a name already,
         // all members have passed this check.
         if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
@@ -115,6 +120,26 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: "
                 + $"bring all nodes to this version first, and state IP addresses until then"
         );
+    }
+
+    /// <summary>Older releases can't read priorities or read replicas, so the first raises the state version.</summary>
+    private static MembershipDecision WithVersionThatReads(MembershipView view, ClusterConfiguration next)
+    {
+        var needed = next switch
+        {
+            { HasReplicasOrZones: true } => EntryFormats.OfReadReplicas,
+            { HasPriorities: true } => EntryFormats.OfPriorities,
+            _ => 0,
+        };
+        if (next.StateVersion >= needed)
+        {
+            return new MembershipDecision.Propose(next);
+        }
+
+        // A new cluster must get its first version from DecideRaise, which also draws its origin.
+        return view.CommonStateVersion < needed || next.StateVersion == ClusterConfiguration.Undecided
+            ? RejectTooOld(view, needed)
+            : new MembershipDecision.Propose(next.WithStateVersion(needed));
     }
 
     private MembershipDecision DecideByKind(MembershipView view, MemberChange change)
@@ -248,7 +273,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     {
         if (FindPlaceholder(view, add.Member) is not { } placeholder)
         {
-            return DecideAddition(view, new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion));
+            return DecideAddition(view, add.ToLearner());
         }
 
         var withoutPlaceholder = view with { Current = view.Current.Without(placeholder.Id) };
@@ -311,6 +336,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return new ConfiguredMember(member, alter.Role ?? old.Role, promotion)
         {
             AssignedPriority = alter.Priority ?? old.AssignedPriority,
+            IsReplica = old.IsReplica,
+            Zone = alter.Zone ?? old.Zone,
         };
     }
 
@@ -328,21 +355,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             return taken;
         }
 
-        var next = view.Current.With(altered);
-        if (next.HasPriorities && next.StateVersion < EntryFormats.OfPriorities)
-        {
-            // Older releases can't read priorities, so the first one also raises the state version. A new cluster must
-            // get its first version from DecideRaise instead, which also draws its origin.
-            var isNewCluster = next.StateVersion == ClusterConfiguration.Undecided;
-            if (view.CommonStateVersion < EntryFormats.OfPriorities || isNewCluster)
-            {
-                return RejectTooOld(view, EntryFormats.OfPriorities);
-            }
-
-            next = next.WithStateVersion(EntryFormats.OfPriorities);
-        }
-
-        return DecideRole(view, old, altered, next);
+        return DecideRole(view, old, altered, view.Current.With(altered));
     }
 
     /// <summary>Checks whether an altered member may gain or lose its vote.</summary>

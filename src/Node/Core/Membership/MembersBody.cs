@@ -48,8 +48,7 @@ internal sealed record MemberBody(
     string Id,
     [Described(Words = typeof(MemberRole))] string Role,
     [Described(
-        "How it gets a vote: by itself when it has caught up, when role voter is requested, "
-            + "or not at all (a read replica).",
+        "How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all.",
         Words = typeof(Promotion)
     )]
         string Promote,
@@ -64,7 +63,10 @@ internal sealed record MemberBody(
     [Described("From 0 to 1000. The healthy voter with the highest priority leads.")]
         int Priority = ConfiguredMember.DefaultPriority,
     [Described("Present once its priority was set. Its option --priority has no effect from then on.")]
-        bool? PriorityAssigned = null
+        bool? PriorityAssigned = null,
+    [Described("Present for a read replica: a learner that never votes, and is removed when it stops.")]
+        bool? Replica = null,
+    [Described("Its node's option --zone; absent until the cluster has a read replica.")] string? NodeZone = null
 )
 {
     /// <summary>Describes a member as the leader sees it. <c>lastIndex</c> is the end of the leader's log.</summary>
@@ -79,7 +81,9 @@ internal sealed record MemberBody(
             Lag: status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
             (long?)status.LastContact?.TotalMilliseconds,
             Priority: status.Configured.Priority,
-            PriorityAssigned: status.Configured.AssignedPriority is null ? null : true
+            PriorityAssigned: status.Configured.AssignedPriority is null ? null : true,
+            Replica: status.Configured.IsReplica ? true : null,
+            NodeZone: status.Configured.Zone
         );
 
     /// <summary>Converts it to a member.</summary>
@@ -94,6 +98,8 @@ internal sealed record MemberBody(
             ? new ConfiguredMember(new Member(Id, url, peer), role, promotion)
             {
                 AssignedPriority = PriorityAssigned is true ? Priority : null,
+                IsReplica = Replica is true,
+                Zone = NodeZone,
             }
             : throw new InvalidDataException($"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is no member");
 }
