@@ -15,7 +15,7 @@ public sealed class TableTests
         await page.GetByLabel("Table name").FillAsync("users");
         await AddColumnAsync(stage, "name", "string", "7");
         await AddColumnAsync(stage, "id", "number", "12345678901234567890.10");
-        await page.GetByLabel("Most bytes").FillAsync("2 KiB");
+        await page.GetByLabel("Quota of bytes").FillAsync("2 KiB");
         await stage.PressAsync("Create the table");
         await Expect(page.Locator("#rows")).ToContainTextAsync("users has no rows");
 
@@ -34,7 +34,7 @@ public sealed class TableTests
             part => Assert.Contains(part, saved, StringComparison.Ordinal)
         );
 
-        await page.GetByLabel("Most rows").FillAsync("5");
+        await page.GetByLabel("Quota of rows").FillAsync("5");
         await stage.SendAsync(
             HttpMethod.Put,
             "/v1/tables/users",
@@ -44,7 +44,7 @@ public sealed class TableTests
         await stage.SaysAsync("Changed meanwhile");
         Assert.DoesNotContain("maxRows", await stage.ReadAsync("/v1/tables/users"), StringComparison.Ordinal);
         await stage.PressAsync("Take theirs, drop mine");
-        await Expect(page.GetByLabel("Most bytes")).ToHaveValueAsync("4096");
+        await Expect(page.GetByLabel("Quota of bytes")).ToHaveValueAsync("4096");
 
         await stage.ShowAsync(stage.Leader, "tables");
         await stage.PressAsync("Drop: users");
@@ -54,7 +54,7 @@ public sealed class TableTests
         await stage.SaysAsync("Dropped users.");
 
         await stage.ShowAsync(stage.Leader, "table/kv");
-        await page.GetByLabel("Most rows").FillAsync("1,000");
+        await page.GetByLabel("Quota of rows").FillAsync("1,000");
         await stage.PressAsync("Save the definition");
         await stage.SaysAsync("Saved the definition of kv");
         Assert.Contains("\"maxRows\":1000", await stage.ReadAsync("/v1/tables/kv"), StringComparison.Ordinal);
@@ -113,7 +113,7 @@ public sealed class TableTests
         );
         await stage.ShowAsync(stage.Leader, "table/stock");
         await Expect(stage.Page.GetByLabel("Merged as")).ToBeVisibleAsync();
-        await stage.Page.GetByLabel("Most rows").FillAsync("5");
+        await stage.Page.GetByLabel("Quota of rows").FillAsync("5");
         await stage.PressAsync("Save the definition");
         await stage.SaysAsync("Saved");
         var saved = await stage.ReadAsync("/v1/tables/stock");

@@ -39,7 +39,7 @@ public sealed class UnaskedChangeTests
         await using var stage = await Stage.OpenAsync(nodes: 1);
         await stage.ShowAsync(stage.Leader, "table/kv");
 
-        await stage.Page.GetByLabel("Most bytes").FillAsync("1.5GiB");
+        await stage.Page.GetByLabel("Quota of bytes").FillAsync("1.5GiB");
         await stage.PressAsync("Save the definition");
 
         await stage.SaysAsync("Saved the definition");

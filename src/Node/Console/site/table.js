@@ -149,8 +149,8 @@ export function mount(root, { parts: [stated] }) {
         'div',
         { class: 'controls' },
         name !== 'kv' && field('A row without a key gets', keys),
-        field('Most rows', maxRows),
-        field('Most bytes', maxBytes, 'as 5000 or 64MiB'),
+        field('Quota of rows', maxRows),
+        field('Quota of bytes', maxBytes, 'as 5000 or 64MiB'),
       ),
     );
     const sheet = form(
