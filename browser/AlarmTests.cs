@@ -65,6 +65,7 @@ public sealed class AlarmTests
         await stage.ShowAsync(stage.Leader);
 
         await Expect(stage.Alarms).ToContainTextAsync(["0 of 1 voters work", "its disk is stalled"]);
+        await Expect(stage.Page.Locator(".node.failing .role")).ToContainTextAsync("disk stalled");
         stage.NothingIsWrong();
     }
 

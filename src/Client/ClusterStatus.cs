@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace RaftCluster.Client;
 
 /// <summary>One node's view of the cluster: <c>GET /v1/cluster</c>.</summary>
@@ -158,6 +160,10 @@ public sealed record MemberInfo
 
     /// <summary><c>voter</c> or <c>learner</c>.</summary>
     public string? Role { get; init; }
+
+    /// <inheritdoc cref="ListedMember.Replica"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Replica { get; init; }
 
     /// <summary>The base URL of its HTTP API.</summary>
     public Uri? Url { get; init; }

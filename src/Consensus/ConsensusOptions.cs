@@ -52,6 +52,9 @@ public sealed record ConsensusOptions
     /// <summary>How long a learner must have been caught up before it is promoted automatically.</summary>
     public TimeSpan PromotionAfter { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long a read replica may be silent before the leader removes it.</summary>
+    public TimeSpan ForgetReplicasAfter { get; init; } = TimeSpan.FromMinutes(10);
+
     /// <summary>How long a voter of higher priority must be healthy before the leader hands over to it.</summary>
     public TimeSpan HandOverAfter { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -96,7 +96,7 @@ public sealed record PeerDiskSpace(long Free, bool IsLow);
 /// <param name="Leader">Who leads, as far as it knows.</param>
 /// <param name="Term">Its current term.</param>
 /// <param name="IsRebuilding">
-/// Whether the node has lost its data and has not caught up yet. It then can't serve reads locally.
+/// Whether the node has lost its data or has just joined, and has not caught up. It then can't serve reads locally.
 /// </param>
 public sealed record LeadershipInfo(Role Role, Member? Leader, long Term, bool IsRebuilding = false);
 

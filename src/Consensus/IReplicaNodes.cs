@@ -38,7 +38,7 @@ internal sealed record ReplicaNodes(long Configuration, ImmutableArray<string> N
     /// <summary>The voters other than this node.</summary>
     public IEnumerable<string> Others => Nodes.Where((_, at) => at != LocalIndex);
 
-    /// <summary>The members without a vote.</summary>
+    /// <summary>The members without a vote, except read replicas, which store no rows of these tables.</summary>
     public ImmutableArray<string> Learners { get; init; } = [];
 }
 

@@ -42,7 +42,7 @@ public abstract record MemberChange(string Id)
         /// <summary>How much it is preferred as the leader. Setting one raises the state version.</summary>
         public int? Priority { get; init; }
 
-        /// <inheritdoc cref="ConfiguredMember.Zone"/>
+        /// <summary>The zone that its node was started with; empty for none.</summary>
         public string? Zone { get; init; }
     }
 
@@ -107,6 +107,9 @@ public enum MembershipRejection : byte
 
     /// <summary>Members could not apply or read it: their version is older, as far as is known.</summary>
     MembersTooOld = 9,
+
+    /// <summary>The member is a read replica, which can't get a vote.</summary>
+    IsReplica = 10,
 }
 
 /// <summary>The result of a <see cref="MemberChange"/>.</summary>

@@ -410,7 +410,9 @@ internal static class MemberCommand
             string[] placement = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Format(member.Weight)] : [];
             _ = table.AddRow([
                 Markup.Escape(member.Id),
-                isLearner ? "[yellow]learner[/]" : Markup.Escape(member.Role ?? "-"),
+                member.Replica ? "replica"
+                : isLearner ? "[yellow]learner[/]"
+                : Markup.Escape(member.Role ?? "-"),
                 .. promotion,
                 .. match,
                 Numbers.Format(member.Lag),
@@ -437,7 +439,7 @@ internal static class MemberCommand
     {
         var option = new Option<string>("--promote")
         {
-            Description = "How it gets a vote: auto when it has caught up, manual, or never (a read replica).",
+            Description = "How it gets a vote: auto when it has caught up, manual, or never.",
             HelpName = "way",
             DefaultValueFactory = _ => "auto",
         };

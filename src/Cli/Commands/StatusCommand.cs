@@ -71,6 +71,9 @@ internal static class StatusCommand
             view with
             {
                 Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id,
+                IsReplica = members.Any(member =>
+                    member.Replica && (view.Id is null ? member.Url == view.Url : member.Id == view.Id)
+                ),
             }
         );
 
@@ -170,6 +173,7 @@ internal static class StatusCommand
             {
                 { IsForeign: true } => "is none of these",
                 { Denied: not null } => "refuses to say",
+                { IsReplica: true } => "is a read replica, and unreachable",
                 _ => "is unreachable",
             };
             await terminal.Error.WriteLineAsync($"raftctl: {view.Id ?? view.Url.Authority} {problem}: {view.Failure}");

@@ -12,6 +12,9 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// <summary>Whether the node responded but belongs to another cluster.</summary>
     internal bool IsForeign { get; private init; }
 
+    /// <summary>Whether the members list it as a read replica.</summary>
+    internal bool IsReplica { get; init; }
+
     /// <summary>The node's rejection of a missing or insufficient token; null otherwise.</summary>
     internal RaftClusterException? Denied { get; private init; }
 
@@ -195,7 +198,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                 return $"state version {used} of {newest}: held back by {string.Join(", ", older)}";
             }
 
-            return known.Length < Views.Length
+            return Views.Any(view => view is { Status: null, IsReplica: false })
                 ? $"state version {used} of {newest}: it can rise only when all members respond"
                 : $"state version {used} of {newest}: a rollback is possible until 'raftctl upgrade finish'";
         }
@@ -244,7 +247,8 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                     view.Status is { IncompleteCopies: > 0 and var incomplete } ? incomplete : null,
                     view.Status?.Backup,
                     view.Status?.DiskHealth,
-                    view.Status?.DiskProblem
+                    view.Status?.DiskProblem,
+                    view.IsReplica ? true : null
                 )),
             ]
         );

@@ -97,6 +97,7 @@ internal static class StatusTables
                 { Rebuilding: not null } => "[yellow]rebuilding[/]",
                 { IncompleteCopies: > 0 } => "[yellow]filling[/]",
                 { Drained: true } => "[yellow]drained[/]",
+                _ when view.IsReplica => "replica",
                 var status => Markup.Escape(status.Role),
             },
         ];

@@ -15,7 +15,7 @@ internal static class ClusterChecks
             .. TwoHistories(nodes) is { } two ? [two] : Replicas(nodes),
             .. Clocks(nodes),
             .. Versions(nodes),
-            .. Settings(nodes),
+            .. Settings([.. nodes.Where(node => !node.View.IsReplica)]),
             .. Trust(nodes),
             .. BackupChecks.OfCluster(nodes),
         ];
@@ -50,14 +50,15 @@ internal static class ClusterChecks
         // Mismatch is the advice for a port that responds with the wrong protocol or certificate.
         foreach (var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null }))
         {
+            var advice = node.View.IsReplica
+                ? "It is a read replica. If it stays silent, the leader removes it after --forget-replicas."
+                : "Check whether its process runs and what its log says; start it again on its data, and it catches up.";
             yield return new Finding(
-                Severity.Warning,
+                node.View is { IsReplica: true, Mismatch: null } ? Severity.Note : Severity.Warning,
                 "reachable",
                 node.Name,
                 $"no response from {node.View.Url.GetLeftPart(UriPartial.Authority)}: {node.View.Failure}",
-                node.View.Mismatch
-                    ?? "Check whether its process runs and what its log says; start it again on its data, and it "
-                        + "catches up."
+                node.View.Mismatch ?? advice
             );
         }
     }

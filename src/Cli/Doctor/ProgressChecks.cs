@@ -14,7 +14,11 @@ internal static class ProgressChecks
         var causes = nodes.Select(node => CauseAt(node, leader)).OfType<Finding>().ToList();
         var explained = causes
             .Select(cause => cause.Node)
-            .Concat(nodes.Where(node => node.WhyNotWorking(leader) is not null).Select(node => node.Name))
+            .Concat(
+                nodes
+                    .Where(node => node.View.IsReplica || node.WhyNotWorking(leader) is not null)
+                    .Select(node => node.Name)
+            )
             .ToHashSet();
 
         // Only a leader or a candidate measures round trips. A follower's are from a time when it was one.
@@ -27,8 +31,9 @@ internal static class ProgressChecks
     private static Finding? CauseAt(ExaminedNode node, ExaminedNode? leader) =>
         node.View switch
         {
+            { IsReplica: true, Status: null } => null,
             { DiskFailure: { } failure } => new(
-                Severity.Critical,
+                node.View.IsReplica ? Severity.Warning : Severity.Critical,
                 "disk",
                 node.Name,
                 failure,

@@ -178,7 +178,8 @@ internal sealed record NodeLine(
     int? IncompleteCopies = null,
     BackupStatus? Backup = null,
     string? DiskHealth = null,
-    string? DiskProblem = null
+    string? DiskProblem = null,
+    bool? Replica = null
 );
 
 /// <summary>An event of <c>raftctl up</c>.</summary>

@@ -10,6 +10,7 @@ internal sealed class Cluster : IAsyncDisposable
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan _responseWithin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _stopWithin = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _leaveWithin = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// How long the others may lag behind a leader that serves before the cluster counts as ready without them.
@@ -116,12 +117,22 @@ internal sealed class Cluster : IAsyncDisposable
     /// <summary>Stops every node, and leaves none behind.</summary>
     public async ValueTask DisposeAsync()
     {
-        var stops = _supervisors.Select(supervisor => supervisor.StopAsync(_stopWithin, _hurry)).ToArray();
+        Task[] Stop(bool areReplicas) =>
+            [
+                .. _supervisors
+                    .Where(one => one.Layout.IsReplica == areReplicas)
+                    .Select(one => one.StopAsync(_stopWithin, _hurry)),
+            ];
+
+        // Read replicas go first, because they need a leader to remove them.
+        var replicas = Task.WhenAll(Stop(areReplicas: true));
+        await replicas.WaitAsync(_leaveWithin, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var stops = Stop(areReplicas: false);
         var stopped = 0;
         await foreach (var stop in Task.WhenEach(stops))
         {
             await stop;
-            if (++stopped == (_supervisors.Count / 2) + 1)
+            if (++stopped == (stops.Length / 2) + 1)
             {
                 // A majority has stopped. The remaining nodes can neither transfer leadership nor commit, so they need
                 // not wait for that.
@@ -129,6 +140,7 @@ internal sealed class Cluster : IAsyncDisposable
             }
         }
 
+        await replicas;
         _supervisors.ForEach(supervisor => supervisor.Dispose());
         _client.Dispose();
     }

@@ -8,6 +8,8 @@ namespace RaftCluster.Cli.Up;
 /// <summary>One node of a cluster on this machine.</summary>
 internal sealed record NodeLayout(string Id, Uri Http, string Peer, string Data)
 {
+    internal bool IsReplica { get; init; }
+
     /// <summary>The path of the node's log file.</summary>
     internal string Log => Path.Combine(Data, "node.log");
 
@@ -19,6 +21,9 @@ internal sealed record LayoutOptions(string Folder, int? Nodes, int? HttpPort, i
 {
     /// <summary>The cluster's site name (<c>--site</c>). The cluster stores it, and the layout file does not.</summary>
     internal string? Site { get; init; }
+
+    /// <summary>How many read replicas run this time. The layout file has none.</summary>
+    internal int Replicas { get; init; }
 }
 
 /// <summary>
@@ -40,9 +45,11 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
     private const int Format = 1;
     private const string FileName = "raftctl.json";
 
+    internal IEnumerable<NodeLayout> Voters => Nodes.Where(node => !node.IsReplica);
+
     /// <summary>The members as a node's <c>--members</c> wants them.</summary>
     internal string Members =>
-        string.Join(',', Nodes.Select(node => $"{node.Id}={node.Http.GetLeftPart(UriPartial.Authority)}/{node.Peer}"));
+        string.Join(',', Voters.Select(node => $"{node.Id}={node.Http.GetLeftPart(UriPartial.Authority)}/{node.Peer}"));
 
     /// <summary>Reads the folder's layout, or plans a new one that <see cref="Save"/> then writes.</summary>
     /// <exception cref="UpRejectedException">
@@ -80,13 +87,27 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         };
     }
 
+    /// <summary>Adds read replicas, on the ports after those of the last node.</summary>
+    /// <exception cref="UpRejectedException">There are too few such ports.</exception>
+    internal ClusterLayout WithReplicas(int count)
+    {
+        var (http, peer) = (Nodes[^1].Http.Port, Nodes[^1].PeerPort);
+        if (Math.Max(http, peer) + count > ushort.MaxValue)
+        {
+            throw new UpRejectedException($"{count} replicas would need ports above {ushort.MaxValue}.");
+        }
+
+        var replicas = Enumerable.Range(1, count).Select(n => OnLoopback(Folder, $"r{n}", http + n, peer + n));
+        return this with { Nodes = [.. Nodes, .. replicas.Select(node => node with { IsReplica = true })] };
+    }
+
     /// <summary>Writes the layout file.</summary>
     internal void Save()
     {
         var content = new LayoutFile(
             Format,
             Cluster,
-            [.. Nodes.Select(node => new LayoutNode(node.Id, node.Http.GetLeftPart(UriPartial.Authority), node.Peer))]
+            [.. Voters.Select(node => new LayoutNode(node.Id, node.Http.GetLeftPart(UriPartial.Authority), node.Peer))]
         );
         var file = Path.Combine(Folder, FileName);
         // Write and then rename, because a partial file would make the folder unusable.
@@ -100,18 +121,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         var count = options.Nodes ?? DefaultNodes;
         var http = options.HttpPort ?? DefaultHttpPort;
         var peer = options.PeerPort ?? DefaultPeerPort;
-        var nodes = Enumerable
-            .Range(0, count)
-            .Select(n =>
-                LayoutOf(
-                    folder,
-                    new LayoutNode(
-                        string.Create(CultureInfo.InvariantCulture, $"n{n + 1}"),
-                        string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{http + n}"),
-                        string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{peer + n}")
-                    )
-                )
-            );
+        var nodes = Enumerable.Range(0, count).Select(n => OnLoopback(folder, $"n{n + 1}", http + n, peer + n));
         return new ClusterLayout(folder, $"local-{Guid.NewGuid().ToString("N")[..12]}", [.. nodes]);
     }
 
@@ -152,6 +162,9 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
                     + "leave --http-port and --peer-port out to reuse it, or choose another folder with --data."
             );
     }
+
+    private static NodeLayout OnLoopback(string folder, string id, int http, int peer) =>
+        LayoutOf(folder, new LayoutNode(id, $"http://127.0.0.1:{http}", $"127.0.0.1:{peer}"));
 
     private static NodeLayout LayoutOf(string folder, LayoutNode node) =>
         new(node.Id, new Uri(node.Http), node.Peer, Path.Combine(folder, node.Id));

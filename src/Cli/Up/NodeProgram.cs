@@ -44,6 +44,9 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
     /// </summary>
     internal ProcessStartInfo Start(ClusterLayout layout, NodeLayout node, string logLevel)
     {
+        string[] membership = node.IsReplica
+            ? ["--replica", "--join", layout.Nodes[0].Http.GetLeftPart(UriPartial.Authority)]
+            : ["--members", layout.Members];
         var start = Start([
             "--node",
             node.Id,
@@ -55,8 +58,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
             node.Http.GetLeftPart(UriPartial.Authority),
             "--peer",
             node.Peer,
-            "--members",
-            layout.Members,
+            .. membership,
             .. (string[])(layout.Site is null ? [] : ["--site", layout.Site]),
             .. NodeArguments,
             "--log-level",

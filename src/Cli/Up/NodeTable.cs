@@ -56,6 +56,7 @@ internal static class NodeTable
             { Status: null } => "[red]silent[/]",
             // Only the leader of the newest term is green: a deposed one may still report that it leads.
             { Status: { Role: "leader" } status } when status.Term == term => "[green]leader[/]",
+            { Layout.IsReplica: true } => node.Ready ? "replica" : "[yellow]replica[/]",
             { Status: var status, Ready: true } => Markup.Escape(status.Role),
             { Status: var status } => $"[yellow]{Markup.Escape(status.Role)}[/]",
         };

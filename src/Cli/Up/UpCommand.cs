@@ -8,12 +8,18 @@ namespace RaftCluster.Cli;
 internal static class UpCommand
 {
     private const int MaxNodes = 9;
+    private const int MaxReplicas = 32;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var nodes = new Option<int?>("--nodes", "-n")
         {
             Description = "How many nodes. Default: 3, or what the folder holds.",
+            HelpName = "count",
+        };
+        var replicas = new Option<int?>("--replicas")
+        {
+            Description = "How many read replicas run besides the nodes, on the next ports. Default: 0.",
             HelpName = "count",
         };
         var data = new Option<string>("--data")
@@ -47,6 +53,7 @@ internal static class UpCommand
         var command = new Command("up", "Starts a cluster on this machine and keeps it running until Ctrl-C.")
         {
             nodes,
+            replicas,
             data,
             http,
             peer,
@@ -61,6 +68,11 @@ internal static class UpCommand
             if (result.Given(nodes) is < 1 or > MaxNodes)
             {
                 result.AddError($"--nodes is 1 to {MaxNodes}.");
+            }
+
+            if (result.Given(replicas) is < 0 or > MaxReplicas)
+            {
+                result.AddError($"--replicas is 0 to {MaxReplicas}.");
             }
 
             // Each further node takes the next port, so the first port must leave space for all of them.
@@ -87,6 +99,7 @@ internal static class UpCommand
                     )
                     {
                         Site = parsed.GetValue(site),
+                        Replicas = parsed.GetValue(replicas) ?? 0,
                     };
                     return RunAsync(
                         context,
@@ -112,7 +125,7 @@ internal static class UpCommand
         try
         {
             using var folderLock = FolderLock.Acquire(Path.GetFullPath(layoutOptions.Folder));
-            var layout = ClusterLayout.Open(layoutOptions);
+            var layout = ClusterLayout.Open(layoutOptions).WithReplicas(layoutOptions.Replicas);
             Ports.MustBeFree(layout);
             var program = NodeProgram.Find() with { NodeArguments = access.ArgumentsOf(context.Parsed) };
             var token = access.OpenToken(context.Parsed);

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace RaftCluster.Client;
 
 /// <summary>The cluster's membership: <c>/v1/members</c>.</summary>
@@ -42,6 +44,7 @@ public sealed record ListedMember
     public string? Promote { get; init; }
 
     /// <summary>Whether it is a read replica: a learner that never votes, and is removed when it stops.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Replica { get; init; }
 
     /// <summary>

@@ -87,7 +87,8 @@ internal sealed class StatusReport(
             var term = votes.Term;
             var leader = knownLeader.LeaderIn(term);
             var role = knownLeader.RoleUnder(leader);
-            var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
+            var rebuilding =
+                !rebuild.IsComplete || rollback.Reason is not null || (rebuild.IsNew && role == Role.Learner);
             // Every request reads this, so reuse the last instance while nothing has changed.
             var cached = Volatile.Read(ref _leadership);
             if (

@@ -166,6 +166,7 @@ internal sealed partial class MembershipChanges(
             IsRecovering = peer.Recovery != RecoveryStage.Done,
             HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
             IsStalled = peer.DiskHealth == DiskHealth.Stalled,
+            KnownFor = time.GetElapsedTime(peer.KnownSince),
         };
     }
 

@@ -8,6 +8,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <item>keeps the log flowing to each member, and for a while to removed ones (<see cref="RemovalNotices"/>);</item>
 /// <item>sets a new cluster's state version, the newest format of log entries that may be written;</item>
 /// <item>promotes a learner to a voter once it has been caught up for a while;</item>
+/// <item>removes the read replicas that stay silent;</item>
 /// <item>hands the leadership to a voter that should lead instead.</item>
 /// </list>
 /// </summary>
@@ -67,6 +68,7 @@ internal sealed partial class MembershipManager(
                 {
                     await InitializeVersionAsync();
                     await PromoteAsync();
+                    await ForgetReplicaAsync();
                     await handOver.CheckAsync(changes.View, _stopping.Token);
                 }
                 else
@@ -137,6 +139,24 @@ internal sealed partial class MembershipManager(
         }
     }
 
+    private async Task ForgetReplicaAsync()
+    {
+        var view = changes.View;
+        var silent = view.Current.Members.FirstOrDefault(member =>
+            member.IsReplica && rules.UntilDead(view, member.Id, options.ForgetReplicasAfter) <= TimeSpan.Zero
+        );
+        if (silent is null)
+        {
+            return;
+        }
+
+        using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _stopping.Token);
+        if (await changes.ChangeAsync(new MemberChange.Remove(silent.Id), expiry.Token) is MembershipResponse.Done)
+        {
+            Log.Forgot(logger, silent.Id);
+        }
+    }
+
     /// <summary>Starts or resets a learner's waiting period, and tells whether it is over.</summary>
     private bool HasStayedCaughtUp(MembershipView view, string learner)
     {
@@ -161,5 +181,8 @@ internal sealed partial class MembershipManager(
     {
         [LoggerMessage(1311, LogLevel.Information, "{Member} stays a learner for now: {Reason}")]
         public static partial void NotPromoted(ILogger logger, string member, string reason);
+
+        [LoggerMessage(1315, LogLevel.Information, "has removed the read replica {Member}, because it stays silent")]
+        public static partial void Forgot(ILogger logger, string member);
     }
 }

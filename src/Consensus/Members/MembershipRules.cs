@@ -16,6 +16,9 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
 
     /// <summary>Whether it reports a stalled disk. It still responds to heartbeats until the next write.</summary>
     public bool IsStalled { get; init; }
+
+    /// <summary>How long this node has known it at its addresses.</summary>
+    public TimeSpan KnownFor { get; init; } = TimeSpan.MaxValue;
 }
 
 /// <summary>What a leader knows when it decides on a membership change.</summary>
@@ -47,8 +50,12 @@ internal sealed record MembershipView(
     /// </summary>
     public Func<ulong> DrawOrigin { get; init; } = static () => 0;
 
-    /// <summary>The newest entry format that all members can apply; 0 until all have reported theirs.</summary>
-    public int CommonStateVersion => Current.Members.Min(member => StateVersionOf(member.Id));
+    /// <summary>The members that an upgrade waits for: all but the read replicas that don't respond.</summary>
+    public IEnumerable<ConfiguredMember> Awaited =>
+        Current.Members.Where(member => !member.IsReplica || !HealthOf(member.Id).HasFailed);
+
+    /// <summary>The newest entry format that those can apply; 0 until all have reported theirs.</summary>
+    public int CommonStateVersion => Awaited.Min(member => StateVersionOf(member.Id));
 }
 
 /// <summary>The decision on a requested change.</summary>
@@ -80,7 +87,7 @@ internal abstract record MembershipDecision
 /// A configuration also has the cluster's state version: the newest format of log entries that a leader may write. So
 /// raising it, after all nodes were upgraded, is decided here too.
 /// </remarks>
-internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
+internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxLag)
 {
     /// <summary>
     /// How long a member must be silent to count as dead: longer than a usual restart, and shorter than a request's
@@ -107,7 +114,9 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         }
 
         var older = view
-            .Current.Members.Where(member => member.Id != change.Id && !view.SupportsDnsNames(member.Id))
+            .Current.Members.Where(member =>
+                !member.IsReplica && member.Id != change.Id && !view.SupportsDnsNames(member.Id)
+            )
             .Select(member => member.Id)
             .ToArray();
         if (older.Length == 0)
@@ -157,14 +166,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return (change, existing) switch
         {
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-            (MemberChange.Add add, null) => DecideNewName(view, add),
-            (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
-            (MemberChange.Add add, { } other) => Reject(
-                MembershipRejection.MemberExists,
-                $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; "
-                    + $"give a new node a new name, or first run 'raftctl member move {other.Id} "
-                    + $"--url {add.Member.Url} --peer {add.Member.Peer}'"
-            ),
+            (MemberChange.Add add, _) => DecideAddition(view, add.ToLearner()),
             (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
             (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
             (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
@@ -193,11 +195,16 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// because a new leader has not heard from its learners yet. For example, with a limit of 4 s and a leader that was
     /// elected 1 s ago, a member that never responded has 3 s left.
     /// </summary>
+    /// <param name="after">The limit, if it is not the usual one.</param>
     /// <returns>Zero or less if the member counts as dead.</returns>
-    public TimeSpan UntilDead(MembershipView view, string id)
+    public TimeSpan UntilDead(MembershipView view, string id, TimeSpan? after = null)
     {
-        var silent = id == view.Leader ? TimeSpan.Zero : view.HealthOf(id).LastContact ?? TimeSpan.MaxValue;
-        var limit = contactTimeout > _deadAfter ? contactTimeout : _deadAfter;
+        // A read replica adds itself, so it was alive then.
+        var health = view.HealthOf(id);
+        var withoutContact = view.Current.Find(id) is { IsReplica: true } ? health.KnownFor : TimeSpan.MaxValue;
+        var silent = id == view.Leader ? TimeSpan.Zero : health.LastContact ?? withoutContact;
+        var limit = after ?? _deadAfter;
+        limit = contactTimeout > limit ? contactTimeout : limit;
         return limit - (silent < view.LedFor ? silent : view.LedFor);
     }
 
@@ -255,7 +262,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     private static MembershipDecision.Reject RejectTooOld(MembershipView view, int version)
     {
         var behind = view
-            .Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
+            .Awaited.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
             .Where(member => member.Version < version)
             .Select(member =>
                 member.Version == 0
@@ -268,57 +275,17 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         );
     }
 
-    /// <summary>A new node joins as a learner, or takes the place of the placeholder for its address.</summary>
-    private static MembershipDecision DecideNewName(MembershipView view, MemberChange.Add add)
-    {
-        if (FindPlaceholder(view, add.Member) is not { } placeholder)
-        {
-            return DecideAddition(view, add.ToLearner());
-        }
-
-        var withoutPlaceholder = view with { Current = view.Current.Without(placeholder.Id) };
-        return DecideAddition(withoutPlaceholder, placeholder with { Member = add.Member });
-    }
-
-    /// <summary>
-    /// Finds the placeholder for a node: a learner that was added by its peer address alone, as etcd's tools do before
-    /// they start the node. It has no vote, so replacing it changes no majority.
-    /// </summary>
-    private static ConfiguredMember? FindPlaceholder(MembershipView view, Member node) =>
-        view.Current.Members.FirstOrDefault(member =>
-            UnstartedMember.Is(member) && member.Member.Peer.Equals(node.Peer)
-        );
-
-    private static MembershipDecision DecideAddition(MembershipView view, ConfiguredMember member)
-    {
-        if (view.Current.Members.Length >= ClusterConfiguration.MaximumMembers)
-        {
-            return Reject(
-                MembershipRejection.TooManyMembers,
-                $"the cluster has {view.Current.Members.Length} members, and may have no more"
-            );
-        }
-
-        if (CheckAddresses(view, member) is { } rejection)
-        {
-            return rejection;
-        }
-
-        return new MembershipDecision.Propose(view.Current.With(member));
-    }
-
     /// <summary>Rejects a member if another one has its URL or its peer address; otherwise returns null.</summary>
     private static MembershipDecision.Reject? CheckAddresses(MembershipView view, ConfiguredMember member) =>
-        view.Current.Members.FirstOrDefault(other =>
-            other.Id != member.Id
-            && (other.Member.Url == member.Member.Url || other.Member.Peer.Equals(member.Member.Peer))
-        )
-            is { } taken
+        view.Current.Members.FirstOrDefault(other => other.Id != member.Id && SharesAddress(other, member)) is { } taken
             ? Reject(
                 MembershipRejection.AddressTaken,
                 $"{taken.Id} has {taken.Member.Url} and {taken.Member.Peer}: addresses must differ"
             )
             : null;
+
+    private static bool SharesAddress(ConfiguredMember one, ConfiguredMember other) =>
+        one.Member.Url == other.Member.Url || one.Member.Peer.Equals(other.Member.Peer);
 
     private MembershipDecision DecideRemoval(MembershipView view, ConfiguredMember gone) =>
         gone.IsVoter
@@ -337,7 +304,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         {
             AssignedPriority = alter.Priority ?? old.AssignedPriority,
             IsReplica = old.IsReplica,
-            Zone = alter.Zone ?? old.Zone,
+            Zone = alter.Zone is "" ? null : alter.Zone ?? old.Zone,
         };
     }
 
@@ -348,6 +315,14 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         if (altered == old)
         {
             return new MembershipDecision.Nothing();
+        }
+
+        if (altered is { IsReplica: true } and ({ IsVoter: true } or { Promotion: not Promotion.Never }))
+        {
+            return Reject(
+                MembershipRejection.IsReplica,
+                $"{old.Id} is a read replica, which never votes: start a node without --replica instead"
+            );
         }
 
         if (CheckAddresses(view, altered) is { } taken)

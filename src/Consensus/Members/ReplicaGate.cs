@@ -52,7 +52,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     )
     {
         var changesVoters = next.Voters.Count() != view().Current.Voters.Count();
-        var movesRows = changesVoters || change is MemberChange.Remove;
+        var movesRows =
+            changesVoters
+            || (change is MemberChange.Remove && view().Current.Find(change.Id) is not { IsReplica: true });
         if (Handler is not { } handler || !movesRows)
         {
             return new ReplicaVerdict(Rejection: null, Warning: null);

@@ -75,7 +75,7 @@ internal sealed class VoterReplicas(
         string[] voters = [.. members.Where(member => member.IsVoter).Select(member => member.Id)];
         return new ReplicaNodes(committed.Index, [.. voters], LocalIndex: Array.IndexOf(voters, options.Self.Id))
         {
-            Learners = [.. members.Where(member => !member.IsVoter).Select(member => member.Id)],
+            Learners = [.. members.Where(member => !member.IsVoter && !member.IsReplica).Select(member => member.Id)],
         };
     }
 

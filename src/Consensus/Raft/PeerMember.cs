@@ -75,6 +75,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
 
     ref IRaftClusterMember.ReplicationState IRaftClusterMember.State => ref _libraryProgress;
 
+    /// <summary>The timestamp at which this node learned of it.</summary>
+    public long KnownSince { get; } = time.GetTimestamp();
+
     /// <summary>The time since it last responded; null for never.</summary>
     public TimeSpan? LastContact
     {

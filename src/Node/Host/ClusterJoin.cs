@@ -12,6 +12,7 @@ namespace RaftCluster.Node.Host;
 /// - <see cref="FindAsync"/>, for an empty folder and <c>--members</c>: does the cluster exist already?
 /// - <see cref="RunAsync"/>, for an empty folder: asks a member to add this node, and stores the list of members.
 /// - <see cref="CheckAsync"/>, for a folder with data: does it belong to the cluster at that address?
+/// - <see cref="RejoinAsync"/>, for a read replica's folder with data: makes it a member again.
 /// </summary>
 internal static partial class ClusterJoin
 {
@@ -39,10 +40,10 @@ internal static partial class ClusterJoin
         {
             switch (await client.JoinAsync(options.Join!, options, stop))
             {
-                case MembersReply.Done { Members: var members }:
+                case MembersReply.Done { Members: var members } when IsSettled(members, options):
                     return StoreMembership(options, folder, members);
                 case MembersReply.Rejected rejected:
-                    return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
+                    return FaultOf(rejected, options);
                 case MembersReply.Retryable retry when ReasonOf(retry) is var why && why != statusServer.Reason:
                     await statusServer.SetReasonAsync(why);
                     LogNotNow(log, options.Node, why);
@@ -59,6 +60,68 @@ internal static partial class ClusterJoin
                 ? "--join names this node itself, and its folder is empty: name another member"
                 : retry.Reason;
     }
+
+    /// <summary>
+    /// Joins with the data that a read replica has, through <c>--join</c> or the members that it first met. If no leader
+    /// responds, it starts on that data, unless it <paramref name="wasRemoved"/>.
+    /// </summary>
+    /// <returns>Why it can't join; null if it may start, or was told to stop.</returns>
+    public static async Task<StartFault?> RejoinAsync(
+        NodeOptions options,
+        DataFolder folder,
+        bool wasRemoved,
+        TimeProvider time,
+        ILogger log,
+        CancellationToken stop
+    )
+    {
+        using var client = new MembersClient(options.Security, () => options.Members);
+        using var statusServer = new JoinStatusServer(options, time);
+        Uri[] urls = [options.Join!, .. options.Members.Where(one => one.Id != options.Node).Select(one => one.Url)];
+        try
+        {
+            for (var (round, pause) = (0, _firstPause); ; round++, pause = Backoff.Next(pause, _maxPause))
+            {
+                var url = urls[round % urls.Length];
+                var listed = (await AskAsync(client, url, stop) as MembersReply.Done)?.Members;
+                var foreign = listed is null ? null : CheckCluster(folder, listed);
+                if ((foreign is not null && url == options.Join) || (listed is null && !wasRemoved))
+                {
+                    return foreign;
+                }
+
+                var reply =
+                    listed is null || foreign is not null
+                        ? new MembersReply.Retryable("no leader lists the members for it")
+                        : await client.JoinAsync(url, options, stop);
+                switch (reply)
+                {
+                    case MembersReply.Done { Members: var members } when IsSettled(members, options):
+                        NodeStorage.Join(folder.Path, members.ToConfiguration());
+                        return null;
+                    case MembersReply.Rejected rejected:
+                        return FaultOf(rejected, options);
+                    case MembersReply.Retryable { Reason: var why } when why != statusServer.Reason:
+                        await statusServer.SetReasonAsync(why);
+                        LogNotNow(log, options.Node, why);
+                        break;
+                }
+
+                await Task.Delay(pause, time, stop);
+            }
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Whether a list may be stored as committed. It may already show the change after this node's.</summary>
+    private static bool IsSettled(MembersBody members, NodeOptions options) =>
+        members.Committed && members.Members.Any(member => member.Id == options.Node);
+
+    private static StartFault FaultOf(MembersReply.Rejected rejected, NodeOptions options) =>
+        new(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
 
     /// <summary>
     /// Checks whether the cluster already exists, before an initial member with an empty folder starts a new one. The
@@ -161,15 +224,8 @@ internal static partial class ClusterJoin
         using var expiry = new CancellationTokenSource(_checkTimeout);
         try
         {
-            return
-                await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }
-                && members.ClusterId != folder.Identity.ClusterId
-                ? new StartFault(
-                    ExitCode.DataFolder,
-                    $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, "
-                        + $"and the one to join is {members.ClusterId}: "
-                        + "name another folder, or remove this one if nothing was ever written to it"
-                )
+            return await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }
+                ? CheckCluster(folder, members)
                 : null;
         }
         catch (OperationCanceledException)
@@ -178,13 +234,25 @@ internal static partial class ClusterJoin
         }
     }
 
+    private static StartFault? CheckCluster(DataFolder folder, MembersBody members) =>
+        members.ClusterId == folder.Identity.ClusterId
+            ? null
+            : new StartFault(
+                ExitCode.DataFolder,
+                $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, "
+                    + $"and the one to join is {members.ClusterId}: "
+                    + "name another folder, or remove this one if nothing was ever written to it"
+            );
+
     private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)
     {
+        // The node keeps connections to the members of its identity for good, so other read replicas stay out.
+        var lasting = members.Members.Where(member => member.Replica is not true || member.Id == options.Node);
         var optionsOfCluster = options with
         {
             Cluster = members.Cluster,
             ClusterId = members.Id!.Value,
-            Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
+            Members = [.. lasting.Select(member => member.ToMember().Member)],
         };
         var identity = NodeIdentity.Of(optionsOfCluster) with
         {

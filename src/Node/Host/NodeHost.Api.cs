@@ -74,6 +74,8 @@ internal sealed partial class NodeHost
         var health = new Health(consensus, store, checkWritable, time)
         {
             Ending = ending.Token,
+            Staleness = () => freshness.Staleness,
+            MaxStaleness = options.MaxStaleness,
             WhyNotForward = forwarder.Watch(consensus, log).UnreachableReason,
             IncompleteReplicas = () =>
                 leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.IncompleteTables : null,

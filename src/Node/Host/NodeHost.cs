@@ -229,13 +229,21 @@ internal sealed partial class NodeHost(
             await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
             var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
 
-            // Serve until a stop is requested, or the cluster removes this node. Removed completes with the reason.
-            await Task.WhenAny(stop.Requested, consensus.Removed);
-            var removed = consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
+            // Serve until a stop is requested, or the cluster removes this node.
+            using var replica = options.Replica ? new ReplicaMembership(options, consensus, time) : null;
+            var removed = await (
+                replica?.WaitForRemovalAsync(consensus.Removed, api.Node.Freshness, stop.Token)
+                ?? WaitForRemovalAsync(consensus)
+            );
             // Stop the watchdog's heartbeats. If the shutdown hangs, the service manager's stop timeout ends it.
             await watchdog.DisposeAsync();
-            supervisor.Stopping(removed is null ? "hands over, and finishes what is under way" : removed);
-            await StopAsync(api, consensus);
+            var joinsAgain = options.Replica && removed is not null;
+            if (!joinsAgain)
+            {
+                supervisor.Stopping(removed ?? "hands over, and finishes what is under way");
+            }
+
+            await StopAsync(api, consensus, leaving: joinsAgain ? null : replica);
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
@@ -246,6 +254,13 @@ internal sealed partial class NodeHost(
                 $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(bindError)}"
             );
         }
+    }
+
+    /// <returns>The message for the removal; null if the node is told to stop first.</returns>
+    private async Task<string?> WaitForRemovalAsync(ConsensusNode consensus)
+    {
+        await Task.WhenAny(stop.Requested, consensus.Removed);
+        return consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
     }
 
     // Kestrel wraps a failure to bind a port in an IOException.
@@ -314,12 +329,17 @@ internal sealed partial class NodeHost(
     /// Stops without an outage: it transfers the leadership, then finishes the requests in progress, and then stops
     /// consensus.
     /// </summary>
-    private async Task StopAsync(ApiServer api, ConsensusNode consensus)
+    private async Task StopAsync(ApiServer api, ConsensusNode consensus, ReplicaMembership? leaving)
     {
         LogStopping(log, options.Node);
         api.BeginStop();
         await RunWithTimeoutAsync(consensus.ResignAsync);
         await RunWithTimeoutAsync(token => new ValueTask(api.StopAsync(token)));
+        if (leaving is not null)
+        {
+            await RunWithTimeoutAsync(leaving.LeaveAsync);
+        }
+
         await RunWithTimeoutAsync(token => new ValueTask(consensus.StopAsync(token)));
     }
 
@@ -353,6 +373,7 @@ internal sealed partial class NodeHost(
             ElectionTimeout = options.ElectionTimeout,
             HeartbeatInterval = options.HeartbeatInterval,
             Failover = options.Failover,
+            ForgetReplicasAfter = options.ForgetReplicas,
             NeedsAllToBootstrap = options.NeedsAllToBegin,
             StateVersion = options.StateVersion,
             BeginsWithNewest = true,

@@ -49,6 +49,25 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
+        using var defaults = options.Replica ? new ReplicaDefaults(options) : null;
+        options = defaults?.Options ?? options;
+        var code = await RunOnceAsync(options, wasRemoved: false, stop, watchTasks, time);
+        while (options.Replica && code == ExitCode.Removed)
+        {
+            code = await RunOnceAsync(options with { Rebuild = false }, wasRemoved: true, stop, watchTasks, time);
+        }
+
+        return code;
+    }
+
+    private static async Task<int> RunOnceAsync(
+        NodeOptions options,
+        bool wasRemoved,
+        StopSignal stop,
+        Action<ILogger> watchTasks,
+        TimeProvider time
+    )
+    {
         // RocksDB's native library loads on another thread meanwhile, which shortens the start.
         var loading = RowStore.LoadAheadAsync();
         var diagnosis = new NodeDiagnosis(time);
@@ -84,9 +103,9 @@ internal static partial class NodeProcess
             {
                 WarnIfOpenToOthers(folder, log);
 
-                // A folder that is still new after ClaimAsync means that the node was stopped while it waited to join.
-                fault = await ClaimAsync(options, folder, stop, log, time);
-                if (fault is null && !folder.IsNew)
+                fault = await ClaimAsync(options, folder, wasRemoved, stop, log, time);
+                var wasStoppedWhileJoining = folder.IsNew || (wasRemoved && stop.Token.IsCancellationRequested);
+                if (fault is null && !wasStoppedWhileJoining)
                 {
                     fault = await new NodeHost(
                         WithIdentity(options, folder.Identity),
@@ -105,6 +124,12 @@ internal static partial class NodeProcess
 
         // A process that ends while RocksDB's library is still loading may crash, and lose its exit code.
         await loading;
+        if (options.Replica && fault?.Code == ExitCode.Removed)
+        {
+            LogJoinsAgain(log, options.Node);
+            return fault.Code;
+        }
+
         if (fault is not null)
         {
             StandardError.Write($"raftcluster-node: {fault.Message}\n");
@@ -123,6 +148,7 @@ internal static partial class NodeProcess
     private static async Task<StartFault?> ClaimAsync(
         NodeOptions options,
         DataFolder folder,
+        bool wasRemoved,
         StopSignal stop,
         ILogger log,
         TimeProvider time
@@ -137,6 +163,18 @@ internal static partial class NodeProcess
         if (folder.Claim(NodeIdentity.Of(options), options.Specified) is { } fault)
         {
             return fault;
+        }
+
+        if (options.Replica)
+        {
+            return await ClusterJoin.RejoinAsync(
+                WithIdentity(options, folder.Identity),
+                folder,
+                wasRemoved,
+                time,
+                log,
+                stop.Token
+            );
         }
 
         // With --join and no list of members, check that the folder belongs to the cluster at that address.
@@ -204,6 +242,9 @@ internal static partial class NodeProcess
 
     [LoggerMessage(3, LogLevel.Information, "node {Node} stopped")]
     private static partial void LogStopped(ILogger log, string node);
+
+    [LoggerMessage(15, LogLevel.Warning, "the read replica {Node} is no member any more, and joins again")]
+    private static partial void LogJoinsAgain(ILogger log, string node);
 
     [LoggerMessage(6, LogLevel.Warning, "{What}")]
     private static partial void LogOption(ILogger log, string what);

@@ -112,7 +112,7 @@ internal static partial class StartChecks
         if (
             options.SpecifiedMembers is not { } specified
             || specified.SequenceEqual(options.Members.Select(member => member.Id))
-            || specified.SequenceEqual(newest.Members.Select(member => member.Id))
+            || specified.SequenceEqual(newest.Members.Where(member => !member.IsReplica).Select(member => member.Id))
         )
         {
             return null;

@@ -96,7 +96,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     {
         // A member without a URL is only a placeholder in the list of members. It has no node that could take files.
         var listed = await client.Members.ListAsync(context.Cancellation);
-        Members = [.. listed.Members.Where(member => member.Url is not null)];
+        Members = [.. listed.Members.Where(member => member.Url is not null && !IsGone(member))];
         var reports = new Dictionary<string, NodeReport>();
         foreach (var member in Members)
         {
@@ -104,6 +104,9 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         }
 
         return reports;
+
+        // Nothing is lost with a read replica that is locked out.
+        static bool IsGone(ListedMember member) => member is { Replica: true, LastContactMs: null or > 5000 };
     }
 
     internal Task<NodeReport> ReportOfAsync(RaftClusterClient client, ListedMember member)

@@ -40,17 +40,24 @@ internal sealed record MemberSnapshot(ListedMember Listed, ExaminedNode Node, Ex
 /// </summary>
 internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, string? Leader)
 {
+    /// <summary>The read replicas, which are not among the members here. Nothing depends on them.</summary>
+    internal ImmutableArray<string> Replicas { get; private init; } = [];
+
     private int Voters => Members.Count(member => member.IsVoter);
 
     internal static async Task<ClusterSnapshot> TakeAsync(CommandContext context, RaftClusterClient client)
     {
-        var listed = (await client.Members.ListAsync(context.Cancellation)).Members;
+        var all = (await client.Members.ListAsync(context.Cancellation)).Members;
+        var listed = all.Where(member => !member.Replica).ToList();
         var nodes = await Task.WhenAll(listed.Select(member => InspectAsync(context, client, member)));
         var leader = ExaminedNode.LeaderOf(nodes);
         return new ClusterSnapshot(
             [.. listed.Zip(nodes, (member, node) => new MemberSnapshot(member, node, leader))],
             leader?.Name
-        );
+        )
+        {
+            Replicas = [.. all.Where(member => member.Replica).Select(member => member.Id)],
+        };
     }
 
     internal MemberSnapshot? Find(string id) => Members.FirstOrDefault(member => member.Id == id);

@@ -37,7 +37,7 @@ internal sealed class RollingRestart(
     internal async Task<int> RunAsync(bool isConfirmed)
     {
         var snapshot = await ClusterSnapshot.TakeAsync(context, client);
-        if (skip.FirstOrDefault(id => snapshot.Find(id) is null) is { } unknownId)
+        if (skip.Except(snapshot.Replicas).FirstOrDefault(id => snapshot.Find(id) is null) is { } unknownId)
         {
             return context.Fail(ExitCodes.Usage, "usage", $"--skip {unknownId}: there is no member {unknownId}");
         }
@@ -45,6 +45,13 @@ internal sealed class RollingRestart(
         if (Next(snapshot) is null)
         {
             return context.Fail(ExitCodes.Usage, "usage", "nothing to restart: all members are in --skip");
+        }
+
+        if (!snapshot.Replicas.IsEmpty && !context.Json)
+        {
+            await context.Terminal.Out.WriteLineAsync(
+                $"read replicas are left out, and may be restarted at any time: {string.Join(", ", snapshot.Replicas)}"
+            );
         }
 
         if (!isConfirmed)

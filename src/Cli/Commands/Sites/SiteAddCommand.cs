@@ -288,7 +288,12 @@ internal static class SiteAddCommand
     }
 
     private static async Task<List<Uri>> MembersAsync(RaftClusterClient client, CancellationToken cancellation) =>
-        [.. (await client.Members.ListAsync(cancellation)).Members.Select(static member => member.Url).OfType<Uri>()];
+        [
+            .. (await client.Members.ListAsync(cancellation))
+                .Members.Where(static member => !member.Replica)
+                .Select(static member => member.Url)
+                .OfType<Uri>(),
+        ];
 
     /// <returns>Why the link still waits after some seconds; null when it works.</returns>
     private static async Task<string?> WaitForLinkAsync(CommandContext context, RaftClusterClient client, string site)

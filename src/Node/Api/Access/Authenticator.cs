@@ -254,11 +254,13 @@ internal sealed class Authenticator(
     private async ValueTask<Problem?> CatchUpAsync()
     {
         using var expiry = new CancellationTokenSource(_catchUpTimeout, time);
-        return await gate.ConfirmAsync(expiry.Token) == ReadGateResult.Open
+        var result = await gate.ConfirmAsync(expiry.Token);
+        var why = result == ReadGateResult.NoLeader ? "no leader responds in time" : "it is too far behind the leader";
+        return result == ReadGateResult.Open
             ? null
             : new Problem(
                 ProblemCode.NotCaughtUp,
-                "this node does not know the token, and can't learn now whether it is new: no leader responds in time",
+                $"this node does not know the token, and can't learn now whether it is new: {why}",
                 "Authorization"
             )
             {

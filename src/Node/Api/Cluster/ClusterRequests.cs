@@ -59,6 +59,10 @@ internal static class ClusterRequests
                 // The state version can't be raised until an operator has upgraded the older members, so a client's
                 // retries would only delay this error.
                 return new Result.Rejected(ProblemOf(response) with { Retryable = false });
+            case MembershipResponse.Rejected { Reason: MembershipRejection.TooManyMembers }
+                when change is MemberChange.Add { IsReplica: true }:
+                // Other replicas come and go, so this one waits for a place.
+                return new Result.Rejected(ProblemOf(response) with { Retryable = true });
             default:
                 return new Result.Rejected(ProblemOf(response));
         }
@@ -147,7 +151,7 @@ internal static class ClusterRequests
             MembershipRejection.LearnerBehind => ProblemCode.LearnerBehind,
             MembershipRejection.TooManyMembers => ProblemCode.TooManyMembers,
             MembershipRejection.NobodyToLead => ProblemCode.LeaderNotChanged,
-            MembershipRejection.MembersTooOld => ProblemCode.NotSupported,
+            MembershipRejection.MembersTooOld or MembershipRejection.IsReplica => ProblemCode.NotSupported,
             _ => throw Expect.Unhandled(rejection),
         };
 }

@@ -13,9 +13,21 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class MemberInput
 {
-    private static readonly string[] _fields = ["id", "url", "peer", "role", "promote", "priority", "zone", "weight"];
+    private static readonly string[] _fields =
+    [
+        "id",
+        "url",
+        "peer",
+        "role",
+        "promote",
+        "priority",
+        "zone",
+        "weight",
+        "replica",
+        "nodeZone",
+    ];
 
-    /// <summary>Reads the fields of a body. All except the weight and the priority must be strings.</summary>
+    /// <summary>Reads the fields of a body. All except weight, priority and replica must be strings.</summary>
     public static Problem? ReadFields(byte[] body, out Dictionary<string, string> fields)
     {
         fields = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -25,7 +37,10 @@ internal static class MemberInput
             var reader = new ObjectReader(json.RootElement, inTextOrder: true);
             var values = _fields.ToDictionary(
                 name => name,
-                name => name is "weight" or "priority" ? reader.Optional(name)?.GetRawText() : reader.Text(name)
+                name =>
+                    name is "weight" or "priority" or "replica"
+                        ? reader.Optional(name)?.GetRawText()
+                        : reader.Text(name)
             );
             // This records an error for any unknown or duplicate field.
             reader.End();
@@ -103,7 +118,27 @@ internal static class MemberInput
             );
         }
 
-        addition = new MemberChange.Add(new Member(id, url, peer), promotion ?? Promotion.Auto);
+        var replica = fields.GetValueOrDefault("replica", "false");
+        if (replica is not ("true" or "false"))
+        {
+            return Problem.Malformed("replica", "replica is true or false");
+        }
+
+        if (replica == "true" && promotion is not (null or Promotion.Never))
+        {
+            return Problem.Malformed("promote", "promote is 'never' for a read replica");
+        }
+
+        if (ReadNodeZone(fields, out var zone) is { } badZone)
+        {
+            return badZone;
+        }
+
+        addition = new MemberChange.Add(new Member(id, url, peer), promotion ?? Promotion.Auto)
+        {
+            IsReplica = replica == "true",
+            Zone = zone is "" ? null : zone,
+        };
         return null;
     }
 
@@ -118,6 +153,11 @@ internal static class MemberInput
         if (fields.GetValueOrDefault("id", id) != id)
         {
             return Problem.Malformed("id", "a member keeps its id");
+        }
+
+        if (fields.ContainsKey("replica"))
+        {
+            return Problem.Malformed("replica", "a member is a read replica from its start, or never");
         }
 
         if (fields.Count == 0)
@@ -156,8 +196,14 @@ internal static class MemberInput
             return badPriority;
         }
 
+        if (ReadNodeZone(fields, out var zone) is { } badZone)
+        {
+            return badZone;
+        }
+
         alteration = new MemberChange.Alter(id)
         {
+            Zone = zone,
             Url = url,
             Peer = peer,
             Role = role,
@@ -214,6 +260,14 @@ internal static class MemberInput
 
         value = number;
         return null;
+    }
+
+    private static Problem? ReadNodeZone(Dictionary<string, string> fields, out string? zone)
+    {
+        zone = fields.GetValueOrDefault("nodeZone");
+        return string.IsNullOrEmpty(zone) || NodeName.IsValid(zone)
+            ? null
+            : Problem.Malformed("nodeZone", $"the nodeZone '{zone}' is not a valid name: {NodeName.Form}");
     }
 
     private static Problem? Require(Dictionary<string, string> fields, string name) =>

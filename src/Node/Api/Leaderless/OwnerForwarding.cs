@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
@@ -8,7 +9,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// Forwards a write to a member that stores the row. This concerns placed tables: tables without a leader whose
 /// partitions are each stored on only some members, their owners. It is needed only if the table keeps or merges
-/// concurrent versions.
+/// concurrent versions. A read replica stores no rows, so it forwards such writes for all tables without a leader.
 /// </summary>
 /// <remarks>
 /// Such a row has a version vector, which lists the latest write of each writer id (origin). A write counts as
@@ -23,8 +24,8 @@ internal static class OwnerForwarding
     public static ValueTask<bool> TryAsync(RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body)
     {
         // The rule "newest" keeps no version vectors, and a request is forwarded only once.
-        var needsOwner = table.Definition.Conflicts != ConflictRule.Newest && Partitions.IsPlaced(table);
-        if (key is null || !needsOwner || request.Options.IsForwarded)
+        var needsWriter = request.Node.Options.Replica || (key is not null && Partitions.IsPlaced(table));
+        if (!needsWriter || table.Definition.Conflicts == ConflictRule.Newest || request.Options.IsForwarded)
         {
             return ValueTask.FromResult(false);
         }
@@ -35,21 +36,51 @@ internal static class OwnerForwarding
     private static async ValueTask<bool> ForwardAsync(
         RequestContext request,
         Table table,
-        byte[] key,
+        byte[]? key,
         ReadOnlyMemory<byte> body
     )
     {
+        var node = request.Node;
         using var deadline = request.StartDeadline();
 
         // FindWriterAsync names an owner that responds. It returns null if this node is an owner, or none responds.
         if (
-            await request.Node.Leaderless!.Placement.FindWriterAsync(table, key, deadline.Token) is not { } name
-            || ClusterRequests.MemberOf(request.Node, name) is not { } owner
+            key is not null
+            && Partitions.IsPlaced(table)
+            && await node.Leaderless!.Placement.FindWriterAsync(table, key, deadline.Token) is { } name
+            && ClusterRequests.MemberOf(node, name) is { } owner
+            && await TrySendAsync(request, owner, body, deadline)
         )
+        {
+            return true;
+        }
+
+        if (!node.Options.Replica)
         {
             return false;
         }
 
+        // The leader comes first, because it is known to be alive.
+        var status = node.Consensus.Status;
+        var voters = status.Members.Where(one => one.Configured.IsVoter).Select(one => one.Member);
+        foreach (var voter in voters.OrderBy(one => one != status.Leader))
+        {
+            if (await TrySendAsync(request, voter, body, deadline))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static async ValueTask<bool> TrySendAsync(
+        RequestContext request,
+        Member owner,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline
+    )
+    {
         // The client has asked to be redirected rather than have its request forwarded.
         if (request.Options.NeverForward)
         {
@@ -58,14 +89,14 @@ internal static class OwnerForwarding
         }
 
         var forwarded = await request.ForwardAsync(owner, body, deadline);
-        // The owner has certainly not applied the write, so this node may do it.
+        // The owner has certainly not applied the write, so another node may do it.
         if (forwarded == Forwarded.NothingDone)
         {
             return false;
         }
 
         await request.RespondAsync(
-            forwarded == Forwarded.Answered ? new Result.AlreadyResponded() : new Result.Rejected(NoResponse(name))
+            forwarded == Forwarded.Answered ? new Result.AlreadyResponded() : new Result.Rejected(NoResponse(owner.Id))
         );
         return true;
     }

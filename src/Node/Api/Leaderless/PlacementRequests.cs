@@ -78,6 +78,12 @@ internal static class PlacementRequests
                     );
                 }
 
+                if (request.Node.Consensus.Status.Members.Any(one => one.Member.Id == id && one.Configured.IsReplica))
+                {
+                    var detail = $"{id} is a read replica, which stores no partitions; nothing was done";
+                    return new Result.Rejected(new Problem(ProblemCode.NotSupported, detail));
+                }
+
                 if (weight is { } newWeight && placement.RejectWeight(id, newWeight) is { } why)
                 {
                     return new Result.Rejected(

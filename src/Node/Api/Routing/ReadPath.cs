@@ -43,10 +43,11 @@ internal static class ReadPath
         {
             // A follower that may forward waits at most half of the remaining time, and leaves the rest for the leader.
             var canForwardNow = mayForward && node.Consensus.Leadership.Role != Role.Leader;
+            var localWait = canForwardNow && node.Health.IsTooStale ? TimeSpan.Zero : _localWaitLimit;
             var gateResult = await ReadAdmission.OpenAsync(
                 request,
                 read,
-                canForwardNow ? Shorter(left / 2, _localWaitLimit) : left
+                canForwardNow ? Shorter(left / 2, localWait) : left
             );
             if (gateResult == ReadGateResult.Open)
             {

@@ -31,13 +31,13 @@ internal partial class TablePut
         }
 
         // Here n is the number of voters, by which release 0.2.0 means "every voter". So the table is placed only if
-        // that needs no raise of the state version, and there is no read replica: rows that are placed on one would not
+        // that needs no raise of the state version, and no learner stays one: rows that are placed on one would not
         // be found by a quorum of the voters.
         var cluster = request.Node.Consensus.Status;
-        var hasReadReplica = cluster.Members.Any(static member =>
-            member.Configured is { IsVoter: false, Promotion: not Promotion.Auto }
+        var hasLastingLearner = cluster.Members.Any(static member =>
+            member.Configured is { IsVoter: false, IsReplica: false, Promotion: not Promotion.Auto }
         );
-        return Writable.At(cluster.StateVersion).Placement && !hasReadReplica;
+        return Writable.At(cluster.StateVersion).Placement && !hasLastingLearner;
     }
 
     /// <summary>

@@ -30,7 +30,10 @@ export function findings(state) {
   if (nodes.length > 0) {
     majority(add, nodes, leader, state.survey.node);
     histories(add, nodes, state.reports);
-    nodes.forEach(node => (node.view ? working(add, node, leader) : away(add, node)));
+    // Nothing depends on a read replica, and the leader removes one that stays away.
+    const warn = (_, ...finding) => add('warning', ...finding);
+    nodes.filter(node => node.view || !node.replica)
+      .forEach(node => (node.view ? working(node.replica ? warn : add, node, leader) : away(add, node)));
   }
   reportFindings(add, state.reports, state);
   if (state.sites) {

@@ -55,7 +55,8 @@ export function actsOf(node, leader, member) {
       done: `${id} is drained.`,
     });
   }
-  return [...acts, ...roleActs(node, member), removal(node)];
+  // A read replica never votes, and joins again if it is removed while it runs.
+  return node.replica ? acts : [...acts, ...roleActs(node, member), removal(node)];
 }
 
 export function handOver(leader, node) {
@@ -102,7 +103,7 @@ function roleActs(node, member) {
         says: [
           `${id} becomes a voter; from then on it counts for the quorum.`,
           member?.promote === 'never'
-            ? 'It was meant to be a read replica for good.'
+            ? 'It was meant to stay a learner.'
             : 'It is rejected while it lacks too much.',
         ],
         does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'voter' }),

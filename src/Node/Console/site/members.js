@@ -30,7 +30,7 @@ export function mount(root) {
     [
       ['auto', 'once caught up'],
       ['manual', 'by hand'],
-      ['never', 'never: a read replica'],
+      ['never', 'never'],
     ].map(([value, text]) => h('option', { value }, text)),
   );
   const preferred = h('select', { id: 'priority-member', required: true });
@@ -263,8 +263,8 @@ function refusalOf(failure) {
 }
 
 const toldOf = (node, member) => [
-  node.role +
-    (member && member.promote !== 'auto' && node.role === 'learner'
+  (node.replica ? 'read replica' : node.role) +
+    (member && member.promote !== 'auto' && node.role === 'learner' && !node.replica
       ? `, promoted ${member.promote === 'never' ? 'never' : 'by hand'}`
       : ''),
   String(member?.priority ?? '–'),

@@ -21,8 +21,9 @@ export function reportFindings(add, nodes, cluster) {
   clocks(add, nodes);
   const version = report => `${report.version}, protocol ${report.protocol}`;
   differing(add, nodes, 'Versions', version, 'That is right during an upgrade. Otherwise upgrade the older nodes.');
+  const mayLead = nodes.filter(node => !node.replica);
   for (const [name, of] of SETTINGS) {
-    differing(add, nodes, `Values of ${name}`, of, 'Start all nodes with the same value.');
+    differing(add, mayLead, `Values of ${name}`, of, 'Start all nodes with the same value.');
   }
   for (const node of nodes) {
     [syncs, roundTrips, retention, certificate, rotations, replicas].forEach(check => check(add, node, cluster));
@@ -87,7 +88,7 @@ function syncs(add, { id, report }) {
 
 /** A follower's round trips are old, and those of a sick node say nothing of the network. */
 function roundTrips(add, { id, report }, { nodes, leader }) {
-  const isSound = name => nodes.some(node => node.id === name && node.works && !node.view.diskProblem);
+  const isSound = name => nodes.some(node => node.id === name && node.works && !node.replica && !node.view.diskProblem);
   const peers = isSound(id) && (leader?.id ?? id) === id ? report.peers.filter(peer => isSound(peer.id)) : [];
   for (const peer of peers.filter(each => each.roundTrip?.p99Ms > report.electionTimeoutMs / 3)) {
     add(

@@ -12,8 +12,17 @@ const WORDS = {
   follower: 'follower',
   candidate: 'candidate',
   learner: 'learner',
+  replica: 'read replica',
   unreachable: 'unreachable',
 };
+
+/** Why a node that responds does not work, or else its role. */
+function wordsOf({ state, view, works }) {
+  if (works || !view) {
+    return WORDS[state];
+  }
+  return view.diskHealth === 'stalled' ? 'disk stalled' : view.rebuilding ? 'rebuilding' : 'cut off';
+}
 
 /** Draws what the watch says. */
 export class Topology {
@@ -50,7 +59,7 @@ export class Topology {
     set(
       this.#svg,
       'aria-label',
-      `Cluster of ${nodes.length}: ${nodes.map(node => `${node.id} ${WORDS[node.state]}`).join(', ')}`,
+      `Cluster of ${nodes.length}: ${nodes.map(node => `${node.id} ${wordsOf(node)}`).join(', ')}`,
     );
     const links = leader
       ? nodes
@@ -169,7 +178,7 @@ function showNode(link, node, { card, at }) {
   const [title, rect, dot, name, role, first, second] = group.children;
   const { x, y } = at.get(node.id);
   const [left, top] = [x - card.width / 2, y - card.height / 2];
-  set(group, 'class', `node ${node.state} ${node.isSelf ? 'self' : ''}`);
+  set(group, 'class', `node ${node.state} ${node.works ? '' : 'failing'} ${node.isSelf ? 'self' : ''}`);
   set(group, 'transform', `translate(${left.toFixed(1)} ${top.toFixed(1)})`);
   set(rect, 'width', card.width);
   set(rect, 'height', card.height);
@@ -186,12 +195,12 @@ function showNode(link, node, { card, at }) {
   }
   const fits = Math.floor((card.width - 24) / 6.4);
   setText(name, short(node.id, fits - 3));
-  setText(role, short(`${WORDS[node.state]}${node.isSelf ? ', here' : ''}`, fits));
+  setText(role, short(`${wordsOf(node)}${node.isSelf ? ', here' : ''}`, fits));
   const { view } = node;
   setText(first, short(view ? `term ${number(view.term)}` : 'does not respond', fits));
   setText(second, short(view ? `applied ${number(view.appliedIndex)}` : '', fits));
   const said = view
-    ? `${node.id}: ${WORDS[node.state]}, term ${number(view.term)}, ` +
+    ? `${node.id}: ${wordsOf(node)}, term ${number(view.term)}, ` +
       `applied entry ${number(view.appliedIndex)}, responded in ${duration(node.tookMs)}`
     : `${node.id}: unreachable, ${node.failure}`;
   setText(title, node.isSelf ? said : `${said}. Opens its own console.`);

@@ -95,6 +95,8 @@ const maxSilenceMs = () => 5 * (state.reports[0]?.report.electionTimeoutMs ?? 60
 
 const isStalled = node => node.view?.diskHealth === 'stalled';
 
+const roleOf = ({ replica, view }) => (replica ? 'replica' : view.role === 'leader' ? 'follower' : view.role);
+
 /** What a survey says, put together. Of several that take themselves for the leader, the newest term's is right. */
 function facts(survey) {
   const leader = survey.nodes.filter(node => node.view?.role === 'leader')
@@ -109,7 +111,7 @@ function facts(survey) {
       isSilent,
       works: Boolean(node.view) && !node.view.rebuilding && !isStalled(node) && !isSilent,
       isSelf: node.id === survey.node,
-      state: !node.view ? 'unreachable' : node === leader ? 'leader' : node.view.role === 'leader' ? 'follower' : node.view.role,
+      state: !node.view ? 'unreachable' : node === leader ? 'leader' : roleOf(node),
     };
   });
   return { nodes, self: nodes.find(node => node.isSelf) ?? null, leader: nodes.find(node => node.isLeader) ?? null };

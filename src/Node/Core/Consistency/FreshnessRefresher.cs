@@ -48,8 +48,9 @@ public sealed class FreshnessRefresher : IAsyncDisposable
 
             using var limit = new CancellationTokenSource(_timeLimit, time);
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop, limit.Token);
-            // A failure needs no handling: the staleness grows, and readers see that.
-            await gate.ConfirmAsync(expiry.Token);
+            // A failure needs no handling: the staleness grows, and readers see that. Applying has no limit, or a node
+            // that stays two seconds behind would seem ever staler.
+            await gate.ConfirmAsync(expiry.Token, stop);
         }
     }
 }

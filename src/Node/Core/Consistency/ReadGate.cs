@@ -47,11 +47,15 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
     }
 
     /// <summary>Gets a read index, and waits until every write acknowledged before it is applied here.</summary>
-    public async ValueTask<ReadGateResult> ConfirmAsync(CancellationToken cancellation)
+    public ValueTask<ReadGateResult> ConfirmAsync(CancellationToken cancellation) =>
+        ConfirmAsync(cancellation, cancellation);
+
+    /// <summary>The same, with a limit for each of the two steps.</summary>
+    public async ValueTask<ReadGateResult> ConfirmAsync(CancellationToken confirming, CancellationToken applying)
     {
         try
         {
-            if (await ReadBarrier.WaitAsync(consensus, cancellation) is not { } readIndex)
+            if (await ReadBarrier.WaitAsync(consensus, confirming, applying) is not { } readIndex)
             {
                 return ReadGateResult.NoLeader;
             }

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Core.Membership;
 /// Reports a node's new addresses to the cluster, if they differ from those in the membership, and retries until they
 /// are accepted. The leader knows only the old addresses, so it can't reach this node, which must call the other
 /// members' APIs. It also calls its own API, in case it is the leader itself. Then it sets the node's
-/// <see cref="InitialPriority"/>.
+/// <see cref="InitialPriority"/>, and announces its zone.
 /// </summary>
 internal sealed partial class AddressAnnouncer : IAsyncDisposable
 {
@@ -26,6 +26,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
             {
                 await RunAsync(options, consensus, time, log);
                 await InitialPriority.SetAsync(options, consensus, time, log, stop);
+                await AnnounceZoneAsync(options, consensus, time, stop);
             },
             _stopping.Token
         );
@@ -86,6 +87,29 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
             // The node is stopping. The next start announces the addresses again.
+        }
+    }
+
+    /// <summary>Waits for a read replica first. Only those need zones, which raise the state version.</summary>
+    private static async Task AnnounceZoneAsync(
+        NodeOptions options,
+        IClusterStatus consensus,
+        TimeProvider time,
+        CancellationToken stop
+    )
+    {
+        IEnumerable<ConfiguredMember> Members() => consensus.Status.Members.Select(member => member.Configured);
+        using var client = new MembersClient(options.Security, () => Members().Select(member => member.Member));
+        while (Members().Any(member => member.Id == options.Node && member.Zone != options.Zone))
+        {
+            // The other members announce theirs at the same moment, and only one change runs at a time.
+            var isDue = Members().Any(member => member.IsReplica);
+            if (isDue)
+            {
+                _ = await client.SetZoneAsync((await consensus.WaitForLeaderAsync(stop)).Url, options, stop);
+            }
+
+            await SharedTimer.DelayAsync(isDue ? SharedTimer.Period : TimeSpan.FromSeconds(1), time, stop);
         }
     }
 

@@ -137,8 +137,16 @@ internal static class MemberWords
         };
 }
 
-/// <summary>The body of a node's request to join, or to change its addresses or its priority.</summary>
-internal sealed record JoinBody(string? Id, string? Url, string? Peer, string? Promote, int? Priority = null);
+/// <summary>The body of a node's request to join, or to change its addresses, priority or zone.</summary>
+internal sealed record JoinBody(
+    string? Id,
+    string? Url,
+    string? Peer,
+    string? Promote,
+    int? Priority = null,
+    bool? Replica = null,
+    string? NodeZone = null
+);
 
 /// <summary>The fields of an error response that a calling node reads.</summary>
 internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable);

@@ -28,8 +28,8 @@ internal abstract record MembersReply
 }
 
 /// <summary>
-/// A client for <c>/v1/members</c> on other nodes, with which this node joins, lists the members and changes its
-/// addresses and its priority.
+/// A client for <c>/v1/members</c> on other nodes, with which this node joins, leaves, lists the members and changes its
+/// own entry.
 /// </summary>
 /// <param name="security">The certificates and tokens with which nodes authenticate each other.</param>
 /// <param name="known">The members that this node knows; none before it has joined.</param>
@@ -65,7 +65,10 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 options.Node,
                 Addresses.Format(options.Http),
                 options.Peer.ToString(),
-                MemberWords.Of(options.Promote)
+                MemberWords.Of(options.Replica ? Promotion.Never : options.Promote),
+                // Earlier releases reject these two fields.
+                Replica: options.Replica ? true : null,
+                NodeZone: options.Replica ? options.Zone : null
             ),
             token
         );
@@ -95,6 +98,20 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             new JoinBody(Id: null, Url: null, Peer: null, Promote: null, options.Priority),
             token
         );
+
+    /// <summary>Announces this node's <c>--zone</c>.</summary>
+    public Task<MembersReply> SetZoneAsync(Uri url, NodeOptions options, CancellationToken token) =>
+        SendAsync(
+            HttpMethod.Patch,
+            url,
+            $"/v1/members/{options.Node}",
+            new JoinBody(Id: null, Url: null, Peer: null, Promote: null, NodeZone: options.Zone ?? ""),
+            token
+        );
+
+    /// <summary>Removes this node from the members.</summary>
+    public Task<MembersReply> LeaveAsync(Uri url, NodeOptions options, CancellationToken token) =>
+        SendAsync(HttpMethod.Delete, url, $"/v1/members/{options.Node}", body: null, token);
 
     public void Dispose() => _http.Dispose();
 

@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.StateMachine;
@@ -29,6 +31,18 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
         await proposals.EnsureFirstRevisionAsync(call);
         return null;
     }
+
+    /// <summary>Whether the leader must serve a read, because this learner lacks the rows or is far behind.</summary>
+    public bool NeedsLeader(bool isLocal) =>
+        api.Consensus.Leadership is { Role: Role.Learner } leadership
+        && (leadership.IsRebuilding || (!isLocal && api.Health.IsTooStale));
+
+    /// <summary>Has the leader serve a read. Should this node lead by then, the client must retry.</summary>
+    public static ValueTask<Reply> ForwardAsync(EtcdCall call, LeaderMethod method, IMessage request) =>
+        LeaderCalls.RunOnLeaderAsync(
+            call.ForwardAs(method with { IsRepeatable = true }, request),
+            static () => new(EtcdStatus.TimedOut)
+        );
 
     /// <summary>Waits until rows may be read.</summary>
     /// <param name="isLocal">Whether the client accepts this node's state as it is (a serializable read).</param>

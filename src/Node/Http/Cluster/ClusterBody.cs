@@ -78,7 +78,8 @@ internal sealed record ClusterMemberBody(
     [Described(
         "A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise."
     )]
-        SnapshotBody? Snapshot
+        SnapshotBody? Snapshot,
+    [Described("Present for a read replica.")] bool? Replica
 );
 
 /// <summary>A member's free disk space, and whether its disk is low.</summary>

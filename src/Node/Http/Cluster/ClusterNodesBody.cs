@@ -27,7 +27,8 @@ internal sealed record SurveyedMemberBody(
         byte[]? Report,
     [Described("With a report: how far its clock is ahead of this node's.")] decimal? ClockOffsetMs,
     [Described("The uncertainty of clockOffsetMs.")] decimal? ClockDoubtMs,
-    [Described("Why there is no view; absent when there is one.")] string? Failure
+    [Described("Why there is no view; absent when there is one.")] string? Failure,
+    [Described("Present for a read replica.")] bool? Replica
 );
 
 /// <summary>Writes bytes that are JSON already as they are, instead of as base64.</summary>

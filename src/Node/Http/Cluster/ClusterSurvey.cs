@@ -86,7 +86,8 @@ internal static class ClusterSurvey
             report?.Body,
             ClockOffsetMs: report is null ? null : LatencyBody.Milliseconds(report.ClockOffset),
             ClockDoubtMs: report is null ? null : LatencyBody.Milliseconds(report.ClockUncertainty),
-            reply.Failure
+            reply.Failure,
+            Replica: reply.Status.Configured.IsReplica ? true : null
         );
 
     /// <summary>A member's response to <c>GET /v1/node</c>, and how far its clock is ahead of this node's.</summary>

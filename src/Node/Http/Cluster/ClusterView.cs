@@ -147,7 +147,8 @@ internal static class ClusterView
             HttpCodes.Text(status.DiskHealth),
             Snapshot: status.Snapshot is { } snapshot
                 ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksSpace)
-                : null
+                : null,
+            member.Replica
         );
     }
 }

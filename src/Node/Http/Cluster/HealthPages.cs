@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Operations.Supervision;
 
 namespace RaftCluster.Node.Http;
@@ -7,6 +8,8 @@ namespace RaftCluster.Node.Http;
 internal static class HealthPages
 {
     private const string Leaderless = "leaderless";
+
+    private static readonly TimeSpan _confirmTimeout = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Handles <c>GET /livez</c>.</summary>
     public static ValueTask RespondWithLiveAsync(Call call) =>
@@ -29,8 +32,16 @@ internal static class HealthPages
             "readyz",
             async excluded =>
             {
+                TimeSpan? maxStaleness = call.Options.HasStalenessParameter ? call.Options.MaxStaleness : null;
+                if (!leaderless && health.IsStale(maxStaleness))
+                {
+                    // The staleness is an upper bound, which also grows while nothing is written.
+                    using var deadline = Deadline.Start(_confirmTimeout, call.Api);
+                    _ = await call.Api.Gate.ConfirmAsync(deadline.Token);
+                }
+
                 var probesDisk = !excluded.Contains("store");
-                var checks = leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk);
+                var checks = leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk, maxStaleness);
                 return withSites
                     ? [.. checks, await SiteReadiness.CheckAsync(call, asksLeader: !excluded.Contains("leader"))]
                     : checks;

@@ -10,6 +10,8 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes <c>/v1/members</c> for the OpenAPI document.</summary>
 internal static class MemberSpec
 {
+    private const string NodeZone = "A node announces its option --zone with this; empty for none.";
+
     private static readonly Schema _members = TypeSchema.Of(MembersJson.Default.MembersBody);
     private static readonly Schema _url = TypeSchema.OfMember(MembersJson.Default.MemberBody, "url");
     private static readonly Schema _peer = TypeSchema.OfMember(MembersJson.Default.MemberBody, "peer");
@@ -25,7 +27,9 @@ internal static class MemberSpec
                 Required("url", _url),
                 Required("peer", _peer),
                 Optional("promote", _promote.Default("auto")),
-                Optional("role", Words("learner"))
+                Optional("role", Words("learner")),
+                Optional("replica", Bool, "A node with --replica sends true. It needs state version 8."),
+                Optional("nodeZone", Text, NodeZone)
             )
             .Closed()
     );
@@ -38,6 +42,7 @@ internal static class MemberSpec
                 Optional("peer", _peer),
                 Optional("role", WordsOf<MemberRole>()),
                 Optional("promote", _promote),
+                Optional("nodeZone", Text, NodeZone),
                 Optional(
                     "priority",
                     Int.AtLeast(0),

@@ -35,6 +35,9 @@ internal sealed class RequestOptions : CallerOptions
     /// </summary>
     public TimeSpan? WaitParameter { get; private set; }
 
+    /// <summary>Whether the query has <c>max-staleness</c>. A client may send the header with every request.</summary>
+    public bool HasStalenessParameter { get; private set; }
+
     public override bool SpecifiesConsistency => IsSpecified(RequestOption.Consistency);
 
     public override bool SpecifiesDurability => IsSpecified(RequestOption.Durability);
@@ -116,6 +119,7 @@ internal sealed class RequestOptions : CallerOptions
         }
 
         var option = parameter.Option;
+        HasStalenessParameter |= option == RequestOption.MaxStaleness;
         if (option == RequestOption.Wait && Duration.TryParse(value, out var wait))
         {
             WaitParameter = wait;

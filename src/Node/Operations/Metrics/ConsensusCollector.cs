@@ -40,6 +40,7 @@ internal sealed class ConsensusCollector(
             history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
             history.Epoch.ToString(CultureInfo.InvariantCulture)
         );
+        writer.Set(Series.IsReplica, options.Replica);
         CollectLeadership(writer, status);
         CollectLog(writer, status, statistics);
         CollectMembers(writer, status, statistics);

@@ -87,6 +87,7 @@ internal static class Series
         "raftcluster_is_voter",
         "1 when the node has a vote, 0 for a learner."
     );
+    public static readonly SeriesDefinition IsReplica = Gauge("raftcluster_is_replica", "1 for a read replica.");
     public static readonly SeriesDefinition LeaderChanges = Counter(
         "raftcluster_leader_changes_total",
         "Number of leader changes that this node has seen."

@@ -56,16 +56,31 @@ internal sealed class Health(
     /// <summary>Says why this node can't forward requests to the leader with this id; null when it can.</summary>
     public Func<string, string?> WhyNotForward { get; init; } = static _ => null;
 
+    /// <summary>How far this node is behind the leader at most; null until it has caught up once.</summary>
+    public Func<TimeSpan?> Staleness { get; init; } = static () => TimeSpan.Zero;
+
+    /// <summary>The limit of the check <c>fresh</c> for callers that name none; null for no limit.</summary>
+    public TimeSpan? MaxStaleness { get; init; }
+
+    /// <summary>Whether this node is beyond its own limit, so that reads should not wait for it.</summary>
+    public bool IsTooStale => MaxStaleness is not null && IsStale(MaxStaleness);
+
+    /// <summary>Whether it is beyond a limit, or has never caught up. Without a leader, no node would be fresher.</summary>
+    public bool IsStale(TimeSpan? limit) =>
+        (Staleness() is not { } staleness || staleness > (limit ?? MaxStaleness))
+        && consensus.Leadership is { Leader: not null, Role: not Role.Leader };
+
     /// <summary>
     /// The checks that must pass for this node to serve tables without a leader, which need no Raft log.
     /// </summary>
     /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk.</param>
     public Check[] LeaderlessChecks(bool probesDisk = true) =>
-        Array.FindAll(Checks(probesDisk), check => check.Name is not ("leader" or "applied"));
+        Array.FindAll(Checks(probesDisk), check => check.Name is not ("leader" or "applied" or "fresh"));
 
     /// <summary>The checks that must pass for this node to serve.</summary>
     /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk.</param>
-    public Check[] Checks(bool probesDisk = true)
+    /// <param name="maxStaleness">Replaces <see cref="MaxStaleness"/>.</param>
+    public Check[] Checks(bool probesDisk = true, TimeSpan? maxStaleness = null)
     {
         var status = consensus.Status;
         var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
@@ -74,13 +89,20 @@ internal sealed class Health(
         // A follower that waits for a snapshot does not know the commit index, so it would not seem behind. It is not
         // ready until it has applied that snapshot's index.
         var snapshot = status.Members.FirstOrDefault(member => member.Member.Id == status.Self.Id)?.Snapshot;
+        var noLeader = WhyNoLeader(status);
+        var stale = noLeader is null && IsStale(maxStaleness) ? DescribeStaleness() : null;
+
+        // Without a limit, a node must only have caught up once, which is a part of "applied".
+        var hasLimit = (maxStaleness ?? MaxStaleness) is not null;
+        var notApplied = WhyBehind(behind, snapshot?.Index > applied ? snapshot : null);
         return
         [
             new("running", IsStopping ? "the node stops" : null),
-            new("leader", WhyNoLeader(status)),
+            new("leader", noLeader),
             new("rebuilt", WhyNotRebuilt(status)),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
-            new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
+            new("applied", notApplied ?? (hasLimit ? null : stale)),
+            .. hasLimit ? [new("fresh", stale)] : Array.Empty<Check>(),
             new("store", WhyStalled(status) ?? (probesDisk ? ProbeDisk() : null)),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
             .. IncompleteReplicas() is { } incomplete
@@ -88,6 +110,14 @@ internal sealed class Health(
                 : Array.Empty<Check>(),
         ];
     }
+
+    private string DescribeStaleness() =>
+        Staleness() is { } staleness
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"this node may be {staleness.TotalSeconds:0.###} s behind the leader"
+            )
+            : "this node has not caught up with the leader since its start";
 
     private static string? WhyStalled(ConsensusStatus status) =>
         status.DiskHealth == DiskHealth.Stalled ? status.DiskProblem : null;

@@ -51,6 +51,10 @@ public sealed record NodeIdentity
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public int? MadeWith { get; init; }
 
+    /// <summary>Whether the node is a read replica.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Replica { get; init; }
+
     /// <summary>The identity that a node with these options has when it is new.</summary>
     public static NodeIdentity Of(NodeOptions options) =>
         new()
@@ -64,6 +68,7 @@ public sealed record NodeIdentity
             Peer = options.Peer.ToString(),
             Members = [.. options.Members.Select(Addresses.Format)],
             MadeWith = EntryCodec.Format,
+            Replica = options.Replica,
         };
 
     /// <summary>
@@ -82,6 +87,8 @@ public sealed record NodeIdentity
             _ when specified.Cluster && stored.Cluster != Cluster =>
                 $"belongs to cluster '{stored.Cluster}', not to '{Cluster}'",
             _ when stored.Node != Node => $"belongs to node '{stored.Node}', not to '{Node}'",
+            { Replica: true } when !Replica => "belongs to a read replica: add --replica, or name an empty folder",
+            { Replica: false } when Replica => "belongs to no read replica: give --replica an empty folder",
             _ when specified.ClusterId && stored.ClusterId != ClusterId =>
                 $"belongs to cluster {stored.ClusterId}, not to {ClusterId}",
             _ => null,

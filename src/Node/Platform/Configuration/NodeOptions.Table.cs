@@ -79,13 +79,14 @@ public sealed partial record NodeOptions
     )]
     public bool NeedsAllToBegin { get; init; }
 
-    [ChoiceOption(
-        "promote",
-        "WAY",
-        "auto manual never",
-        "how a joining node becomes a voter: auto, manual, or never, which makes a read replica"
-    )]
+    [ChoiceOption("promote", "WAY", "auto manual never", "how a joining node becomes a voter: auto, manual or never")]
     public Promotion Promote { get; init; } = Promotion.Auto;
+
+    [SwitchOption("replica", "be a read replica, which joins at its start and leaves when it stops; needs only --join")]
+    public bool Replica { get; init; }
+
+    [TimeOption("forget-replicas", "1s", "365d", "how long a read replica may be silent before the leader removes it")]
+    public TimeSpan ForgetReplicas { get; init; } = TimeSpan.FromMinutes(10);
 
     [NameOption("cluster", "the cluster's name: 1 to 64 characters")]
     public string Cluster { get; init; } = "raft";

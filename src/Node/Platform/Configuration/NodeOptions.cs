@@ -77,6 +77,9 @@ public sealed partial record NodeOptions
     /// <summary>The names and values of the options that were specified, without defaults.</summary>
     public ImmutableArray<(string Name, string Value)> SpecifiedValues { get; init; } = [];
 
+    /// <summary>How stale this node may be and still count as ready; null for no limit.</summary>
+    public TimeSpan? MaxStaleness => Replica ? TimeSpan.FromSeconds(5) : null;
+
     /// <summary>This node as a member.</summary>
     public Member Self => new(Node, Http, Peer);
 

@@ -31,6 +31,20 @@ public sealed partial class OptionReader
         return url;
     }
 
+    private void CheckReplica()
+    {
+        if (!IsSpecified("join"))
+        {
+            AddError("replica", "requires --join");
+        }
+
+        string[] ofOtherMembers = ["members", "promote", "priority", "weight"];
+        foreach (var name in ofOtherMembers.Where(IsSpecified))
+        {
+            AddError(name, "does not go with --replica, which never votes and stores no partitions");
+        }
+    }
+
     private ImmutableArray<Member> ReadMembers() =>
         _specified["members"] is { } specified
             ? MemberList.Read(specified.Text, what => AddError("members", what))

@@ -64,12 +64,14 @@ public sealed partial class OptionReader
         var options = reader.Read();
         return reader._errors.Count == 0
             ? new OptionsResult.Valid(options)
-            : new OptionsResult.Invalid([.. reader._errors]);
+            : new OptionsResult.Invalid([.. reader._errors.Distinct()]);
     }
 
     private NodeOptions Read()
     {
-        var node = ReadName("node");
+        // A read replica chooses a missing name or folder when it starts.
+        var isReplica = ReadSwitch("replica");
+        var node = isReplica && !IsSpecified("node") ? "" : ReadName("node");
         var members = ReadMembers();
         // This node's entry in --members; null if it has none.
         var self = members.FirstOrDefault(member => member.Id == node);
@@ -83,7 +85,7 @@ public sealed partial class OptionReader
         {
             Node = node,
             // A path that looks mistyped is rejected, unless its folder already has a file that matches "content".
-            Data = ReadFolder("data", content: DataFolder.IdentityName),
+            Data = isReplica && !IsSpecified("data") ? "" : ReadFolder("data", content: DataFolder.IdentityName),
             Http = http,
             Peer = peer,
             Listen = ReadListen(),
@@ -186,6 +188,11 @@ public sealed partial class OptionReader
         if (options.Join is null && IsSpecified("promote"))
         {
             AddError("promote", "requires --join; use 'raftctl member' to change how a member is promoted");
+        }
+
+        if (options.Replica)
+        {
+            CheckReplica();
         }
     }
 

@@ -37,7 +37,7 @@ internal sealed partial class Gossip
         }
 #endif
         var generation = State.Generation;
-        if (received.MinGeneration <= generation)
+        if (received.MinGeneration <= generation || options.StoresNoRows)
         {
             return false;
         }

@@ -30,6 +30,9 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>This node's relative share of the partitions, until the Raft log has one for it.</summary>
     public int Weight { get; init; } = MemberPlacement.DefaultWeight;
 
+    /// <summary>Whether this node is a read replica. Sweeps don't reach one, so it must never store a row.</summary>
+    public bool StoresNoRows { get; init; }
+
     /// <summary>How many bytes per second this node transfers when partitions move.</summary>
     public long MoveRate { get; init; } = 32 << 20;
 
@@ -86,6 +89,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
             CompareRate = options.CompareRate,
             Zone = options.Zone,
             Weight = options.Weight,
+            StoresNoRows = options.Replica,
             MoveRate = options.MoveRate,
             MaxClockSkew = options.MaxClockSkew,
             IsDiskLow = () => space?.GetRecent().IsLow == true,

@@ -242,6 +242,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             Http = Addresses.Format(self.Url),
             Peer = self.Peer.ToString(),
             Members = [Addresses.Format(self)],
+            Replica = false,
         };
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));

@@ -28,6 +28,12 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     /// <summary>Reads a key or a range.</summary>
     public async ValueTask<Reply> RangeAsync(EtcdCall call, RangeRequest request)
     {
+        if (reads.NeedsLeader(request.Serializable))
+        {
+            return Check(call, request)
+                ?? await EtcdReads.ForwardAsync(call, new("KV/Range", RangeResponse.Parser), request);
+        }
+
         if ((Check(call, request) ?? await reads.PrepareAsync(call, request.Serializable)) is { } error)
         {
             return error;

@@ -82,6 +82,11 @@ internal sealed class TransactionService(
             return denied;
         }
 
+        if (!writes && !call.IsStep && reads.NeedsLeader(acceptsStaleRows))
+        {
+            return await EtcdReads.ForwardAsync(call, Method, request);
+        }
+
         if (!writes)
         {
             return await reads.PrepareAsync(call, acceptsStaleRows) ?? await RunReadOnlyAsync(call, request);

@@ -47,6 +47,10 @@ internal sealed partial class LeaderlessRows
         var quorum = options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true);
         var nothingWritten = TooFew(responded: 0, quorum);
         var stamped = new StampedWrite(nothingWritten);
+        if (services.Options.StoresNoRows)
+        {
+            return stamped;
+        }
 
         // The callback needs readRow in encoded form, which is usually the quorum's record. But a write with a context
         // for merged columns may have read further replicas, so its readRow is encoded again.

@@ -1,0 +1,87 @@
+namespace RaftCluster.Node.Consensus.Members;
+
+/// <content>
+/// Decides on a node that joins. It may take the place of read replicas, or of a placeholder: a learner that was added
+/// by its peer address alone, as etcd's tools do before they start the node. None of these votes, so no majority changes.
+/// </content>
+internal sealed partial class MembershipRules
+{
+    private MembershipDecision DecideAddition(MembershipView view, ConfiguredMember joining)
+    {
+        switch (view.Current.Find(joining.Id))
+        {
+            case { } same when same.Member == joining.Member && same.IsReplica == joining.IsReplica:
+                var promotion = new MemberChange.Alter(same.Id) { Promotion = PromotionOf(same, joining) };
+                return DecideAlteration(view, same, promotion);
+            case { IsReplica: false } when joining.IsReplica:
+                return Reject(
+                    MembershipRejection.MemberExists,
+                    $"there is a member {joining.Id}, which is no read replica; give the replica another name"
+                );
+            case { IsReplica: false } other:
+                return Reject(
+                    MembershipRejection.MemberExists,
+                    $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; "
+                        + $"give a new node a new name, or first run 'raftctl member move {other.Id} "
+                        + $"--url {joining.Member.Url} --peer {joining.Member.Peer}'"
+                );
+        }
+
+        var remaining = view.Current;
+        foreach (var member in view.Current.Members)
+        {
+            if (member.IsReplica && (member.Id == joining.Id || SharesAddress(member, joining)))
+            {
+                if (UntilDead(view, member.Id) > TimeSpan.Zero)
+                {
+                    return Reject(
+                        MembershipRejection.ChangeInProgress,
+                        $"the read replica {member.Id} at {member.Member.Url} has that name or address, "
+                            + "and is replaced only after some seconds of silence"
+                    );
+                }
+
+                remaining = remaining.Without(member.Id);
+            }
+            else if (UnstartedMember.Is(member) && member.Member.Peer.Equals(joining.Member.Peer))
+            {
+                remaining = remaining.Without(member.Id);
+                joining = joining with
+                {
+                    Promotion = PromotionOf(member, joining),
+                    AssignedPriority = member.AssignedPriority,
+                };
+            }
+        }
+
+        view = view with { Current = remaining };
+        return CheckAddresses(view, joining) ?? DecideWithinLimit(view, joining);
+    }
+
+    /// <summary>A learner gets a vote by itself only if both its node and whoever has added it want that.</summary>
+    private static Promotion PromotionOf(ConfiguredMember added, ConfiguredMember joining) =>
+        joining.IsReplica || added is { IsVoter: false, Promotion: Promotion.Auto }
+            ? joining.Promotion
+            : added.Promotion;
+
+    /// <summary>
+    /// In a full cluster, the read replica with the longest silence gives way. To another replica it does so only if it
+    /// is dead, or the two would displace each other for ever.
+    /// </summary>
+    private MembershipDecision DecideWithinLimit(MembershipView view, ConfiguredMember joining)
+    {
+        var current = view.Current;
+        if (current.Members.Length < ClusterConfiguration.MaximumMembers)
+        {
+            return new MembershipDecision.Propose(current.With(joining));
+        }
+
+        var replica = current.Members.Where(member => member.IsReplica).MinBy(member => UntilDead(view, member.Id));
+        return replica is not null && (!joining.IsReplica || UntilDead(view, replica.Id) <= TimeSpan.Zero)
+            ? new MembershipDecision.Propose(current.Without(replica.Id).With(joining))
+            : Reject(
+                MembershipRejection.TooManyMembers,
+                $"the cluster has {current.Members.Length} members, and may have no more"
+            );
+    }
+}

@@ -1,0 +1,87 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Membership;
+
+/// <summary>Ends a running read replica's membership, or notices that the cluster has ended it.</summary>
+internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus consensus, TimeProvider time) : IDisposable
+{
+    private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(50);
+
+    private readonly MembersClient _client = new(
+        options.Security,
+        () => consensus.Status.Members.Select(member => member.Member)
+    );
+
+    /// <summary>
+    /// Asks for the members while this node is stale. The peer port does not always report a removal: another replica
+    /// may have this one's name now, and a certificate for an address identifies no former member.
+    /// </summary>
+    /// <param name="reported">Completes when the peer port reports it.</param>
+    /// <returns>The message for the removal; null if the node is told to stop first.</returns>
+    public async Task<string?> WaitForRemovalAsync(Task<string> reported, Freshness freshness, CancellationToken stop)
+    {
+        try
+        {
+            for (var round = 0; ; round++)
+            {
+                if (await Task.WhenAny(reported, Task.Delay(_checkInterval, time, stop)) == reported)
+                {
+                    return await reported;
+                }
+
+                stop.ThrowIfCancellationRequested();
+                var isFresh = freshness.Staleness <= options.MaxStaleness;
+                if (!isFresh && await FindRemovalAsync(round, stop) is { } removal)
+                {
+                    return ExclusionMessages.RemovalOf(options.Node, removal);
+                }
+            }
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Retries until it is cancelled. The leader then removes this node after its silence.</summary>
+    public async ValueTask LeaveAsync(CancellationToken cancellation)
+    {
+        while (true)
+        {
+            var leader = await consensus.WaitForLeaderAsync(cancellation);
+            if (await _client.LeaveAsync(leader.Url, options, cancellation) is not MembersReply.Retryable)
+            {
+                return;
+            }
+
+            await Task.Delay(_retryPause, time, cancellation);
+        }
+    }
+
+    public void Dispose() => _client.Dispose();
+
+    private async Task<ConfigurationAt?> FindRemovalAsync(int round, CancellationToken stop)
+    {
+        var status = consensus.Status;
+        Uri[] urls =
+        [
+            options.Join!,
+            .. status.Members.Where(one => one.Configured.IsVoter).Select(one => one.Member.Url),
+        ];
+        if (
+            await _client.ListAsync(urls[round % urls.Length], stop)
+                is not MembersReply.Done { Members: { Committed: true } members }
+            || members.Id != options.ClusterId
+            || members.Index < status.Configuration
+        )
+        {
+            return null;
+        }
+
+        var listed = members.ToConfiguration();
+        return listed.Configuration.Find(options.Node)?.Member == options.Self ? null : listed;
+    }
+}
