@@ -25,6 +25,14 @@ removedMembers: []
 # The initial priorities of the pods in their order, from 0 to 1000: [200, 100, 0]. The highest healthy one leads.
 priorities: []
 
+# Nodes that serve reads behind the Service NAME-read, and never vote. Each copies all rows to an emptyDir at its start.
+readReplicas:
+  count: 0
+  # Leaves their number to your autoscaler, and ignores count.
+  autoscaled: false
+  # Empty for the resources of the other nodes.
+  resources: {}
+
 storage:
   # Kubernetes does not let these change after the installation.
   size: 10Gi

@@ -96,6 +96,8 @@ tests:
   - name: RaftClusterNodeDown fires
     interval: 1m
     input_series:
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="n1:8001"}'
+        values: '0x5 stale'
       - series: 'up{job="raftcluster",instance="n1:8001"}'
         values: '1x5 0x200'
       - series: 'up{job="raftcluster",instance="n2:8001"}'
@@ -118,6 +120,10 @@ tests:
     input_series:
       - series: 'up{job="raftcluster",instance="n1:8001"}'
         values: '1x5 0x0 1x200'
+      - series: 'up{job="raftcluster",instance="r1:8001"}'
+        values: '1x5 0x200'
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="r1:8001"}'
+        values: '1x5 stale'
       - series: 'up{job="raftcluster",instance="n2:8001"}'
         values: '1x200'
       - series: 'up{job="raftcluster",instance="n3:8001"}'

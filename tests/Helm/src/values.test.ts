@@ -33,6 +33,16 @@ test('the certificate covers the last pod that can be added', async () => {
   }
 })
 
+test('read replicas have a certificate, and an autoscaler keeps its number', async () => {
+  const objects = await template({ generateSecrets: true, readReplicas: { count: 2 } }, '--namespace=shop')
+  const certificate = new X509Certificate(decode(find(objects, 'Secret', 'raftcluster-tls'), 'tls.crt'))
+  assert.ok(certificate.checkHost('10-0-0-5.shop.pod') && certificate.checkHost('raftcluster-read.shop.svc'))
+
+  const scaled = await template({ ...ownSecrets, readReplicas: { autoscaled: true } })
+  const counts = [objects, scaled].map(all => find<Resource<{ replicas?: number }>>(all, 'Deployment').spec.replicas)
+  assert.deepEqual(counts, [2, undefined])
+})
+
 test('an IP address among the extra names is an address of the certificate', async () => {
   const addresses = ['10.0.0.1', 'fd00::1']
   const extraNames = ['raft.example', ...addresses]

@@ -6,7 +6,7 @@
 {{- end }}
 
 {{- $known := .Files.Lines "files/options.txt" }}
-{{- $reserved := list "node" "data" "http" "peer" "members" "join" "first-start" "cluster" "config" }}
+{{- $reserved := list "node" "data" "http" "peer" "members" "join" "first-start" "cluster" "config" "replica" }}
 {{- $reserved = concat $reserved (list "insecure" "admin-token-file" "issuer-allow" "exit-with-parent") }}
 {{- $reserved = concat $reserved (list "tls-cert" "tls-key" "tls-ca" "tls-name" "tls-optional") }}
 {{- $reserved = concat $reserved (list "backup-url" "backup-recipients" "s3-endpoint" "s3-region" "s3-credentials") }}

@@ -9,6 +9,13 @@
 app.kubernetes.io/name: {{ include "raftcluster.name" . }}
 {{- end }}
 
+{{/* The label that selects the read replicas; empty if there are none. */}}
+{{- define "raftcluster.readSelector" -}}
+{{- if and (or (.Values.readReplicas).count (.Values.readReplicas).autoscaled) (not .Values.restore.enabled) -}}
+app.kubernetes.io/name: {{ include "raftcluster.name" . }}-read
+{{- end }}
+{{- end }}
+
 {{/* The metadata that all objects have. It ends with the labels, so that a template can add some. */}}
 {{- define "raftcluster.metadata" -}}
 namespace: {{ .Release.Namespace | quote }}
@@ -55,7 +62,12 @@ knows a caller only by its id.
 {{- range until 9 }}
   {{- $names = append $names (printf "%s-%d" $name .) }}
 {{- end }}
-{{- range $service := list $name (printf "%s-leaderless" $name) }}
+{{- $services := list $name (printf "%s-leaderless" $name) }}
+{{- if include "raftcluster.readSelector" . }}
+  {{- $names = append $names (printf "*.%s.pod" .Release.Namespace) }}
+  {{- $services = append $services (printf "%s-read" $name) }}
+{{- end }}
+{{- range $service := $services }}
   {{- $host := printf "%s.%s" $service $.Release.Namespace }}
   {{- $names = concat $names (list $service $host (printf "%s.svc" $host) (printf "%s.svc.cluster.local" $host)) }}
 {{- end }}

@@ -3,6 +3,11 @@
 {{- if .Values.monitoring.serviceMonitor.enabled }}
   {{- $clients = concat $clients .Values.monitoring.serviceMonitor.from }}
 {{- end }}
+{{- $nodes := printf "matchLabels: { %s }" (include "raftcluster.selector" .) }}
+{{- if include "raftcluster.readSelector" . }}
+  {{- $values := printf "[%[1]s, %[1]s-read]" (include "raftcluster.name" .) }}
+  {{- $nodes = printf "matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: %s }]" $values }}
+{{- end }}
 {{- $own := list }}
 {{- if .Values.signIn.issuers }}
   {{- $own = append $own "issuers" }}
@@ -22,12 +27,12 @@ metadata:
   {{- include "raftcluster.metadata" . | nindent 2 }}
 spec:
   podSelector:
-    matchLabels: { {{ include "raftcluster.selector" . }} }
+    {{ $nodes }}
   policyTypes: [Ingress]
   ingress:
     - from:
         - podSelector:
-            matchLabels: { {{ include "raftcluster.selector" . }} }
+            {{ $nodes }}
       ports:
         - { port: http }
         - { port: peer }

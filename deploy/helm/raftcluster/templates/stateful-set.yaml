@@ -102,20 +102,7 @@ spec:
             - name: RAFT_CONFIG
               value: /etc/raftcluster/priorities/$(RAFT_NODE).json
             {{- end }}
-            {{- if .Values.tls.enabled }}
-            - { name: RAFT_TLS_CERT, value: /etc/raftcluster/tls/tls.crt }
-            - { name: RAFT_TLS_KEY, value: /etc/raftcluster/tls/tls.key }
-            - { name: RAFT_TLS_CA, value: /etc/raftcluster/tls/ca.crt }
-            # The CA may sign other certificates too. Only those that cover this name pass for a node's.
-            - name: RAFT_TLS_NAME
-              value: {{ $name }}-0.{{ $domain }}
-            {{- if .Values.tls.optional }}
-            - { name: RAFT_TLS_OPTIONAL, value: "true" }
-            {{- end }}
-            {{- end }}
-            {{- if .Values.auth.enabled }}
-            - { name: RAFT_ADMIN_TOKEN_FILE, value: /etc/raftcluster/admin/token }
-            {{- end }}
+            {{- with include "raftcluster.securityVariables" . | trim }}{{ nindent 12 . }}{{ end }}
             {{- if $archive.enabled }}
             - { name: RAFT_BACKUP_URL, value: {{ include "raftcluster.literal" $archive.url }} }
             - { name: RAFT_ARCHIVE_EVERY, value: {{ quote $archive.every }} }
@@ -142,22 +129,7 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          ports:
-            - { name: http, containerPort: 8001 }
-            - { name: peer, containerPort: 7001 }
-          # The probes need no token. A node listens once its data is open, which may take minutes with a long log.
-          startupProbe:
-            httpGet: { path: /livez, port: http, scheme: {{ upper $scheme }} }
-            {{- include "raftcluster.probeTimes" (list .Values.probes "startup" 2 2 300) | nindent 12 }}
-          livenessProbe:
-            httpGet: { path: /livez, port: http, scheme: {{ upper $scheme }} }
-            {{- include "raftcluster.probeTimes" (list .Values.probes "liveness" 10 5 3) | nindent 12 }}
-          readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: {{ upper $scheme }} }
-            {{- include "raftcluster.probeTimes" (list .Values.probes "readiness" 2 2 2) | nindent 12 }}
-          lifecycle:
-            # Clients still come until the services have dropped the pod.
-            preStop: { sleep: { seconds: 3 } }
+          {{- include "raftcluster.serving" . | nindent 10 }}
           {{- with .Values.resources }}
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
@@ -167,12 +139,7 @@ spec:
             {{- if .Values.priorities }}
             - { name: priorities, mountPath: /etc/raftcluster/priorities, readOnly: true }
             {{- end }}
-            {{- if .Values.tls.enabled }}
-            - { name: tls, mountPath: /etc/raftcluster/tls, readOnly: true }
-            {{- end }}
-            {{- if .Values.auth.enabled }}
-            - { name: admin, mountPath: /etc/raftcluster/admin, readOnly: true }
-            {{- end }}
+            {{- with include "raftcluster.securityMounts" . | trim }}{{ nindent 12 . }}{{ end }}
             {{- if and $archive.enabled $archive.s3.existingSecret }}
             - { name: s3, mountPath: /etc/raftcluster/s3, readOnly: true }
             {{- end }}
@@ -187,12 +154,7 @@ spec:
         {{- if .Values.priorities }}
         - { name: priorities, configMap: { name: {{ $name }}-priorities } }
         {{- end }}
-        {{- if .Values.tls.enabled }}
-        - { name: tls, secret: { secretName: {{ include "raftcluster.tlsSecret" . | quote }} } }
-        {{- end }}
-        {{- if .Values.auth.enabled }}
-        - { name: admin, secret: { secretName: {{ include "raftcluster.adminSecret" . | quote }} } }
-        {{- end }}
+        {{- with include "raftcluster.securityVolumes" . | trim }}{{ nindent 8 . }}{{ end }}
         {{- if and $archive.enabled $archive.s3.existingSecret }}
         - { name: s3, secret: { secretName: {{ quote $archive.s3.existingSecret }} } }
         {{- end }}

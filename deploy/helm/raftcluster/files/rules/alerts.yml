@@ -28,7 +28,7 @@ groups:
           summary: 'the leader of {{ $labels.job }} changed more than four times in 15 minutes'
           runbook: docs/runbooks/RaftClusterFrequentLeaderChanges.md
       - alert: RaftClusterNodeDown
-        expr: 'up{job=~"raftcluster.*"} == 0'
+        expr: 'up{job=~"raftcluster.*"} == 0 unless on (job, instance) last_over_time(raftcluster_is_replica[7d]) == 1'
         for: 1m
         labels:
           severity: critical
