@@ -69,6 +69,14 @@ internal sealed class GlobalOptions
             Recursive = true,
         };
 
+    internal Option<string?> ReadFrom { get; } =
+        new("--read-from")
+        {
+            Description = "The nodes that serve rows and changes: leader, nearest or listed. Default: RAFT_READ_FROM.",
+            HelpName = "nodes",
+            Recursive = true,
+        };
+
     internal Option<bool> Json { get; } =
         new("--json") { Description = "Prints JSON, for programs.", Recursive = true };
 
@@ -127,7 +135,7 @@ internal sealed class GlobalOptions
     /// <paramref name="caFile"/> replace the global options.
     /// </summary>
     /// <exception cref="IOException">The token file or the CA file can't be read, or is invalid.</exception>
-    /// <exception cref="ArgumentException">The token can't be sent in a header.</exception>
+    /// <exception cref="ArgumentException">The token can't be sent in a header, or an option is invalid.</exception>
     internal RaftClusterOptions ClientOptions(
         ParseResult parsed,
         Terminal terminal,
@@ -149,6 +157,16 @@ internal sealed class GlobalOptions
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
             Endpoints = endpoints,
+            ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM")) switch
+            {
+                null or "" => null,
+                "leader" => Client.ReadFrom.Leader,
+                "nearest" => Client.ReadFrom.Nearest,
+                "listed" => Client.ReadFrom.Listed,
+                var other => throw new ArgumentException(
+                    $"--read-from (RAFT_READ_FROM) is leader, nearest or listed, not '{other}'."
+                ),
+            },
         };
         // Only an explicit timeout interrupts a transfer that is making progress.
         return parsed.GetResult(Timeout) is { Implicit: false }

@@ -61,6 +61,7 @@ internal static class Raftctl
             globals.Certificate,
             globals.Key,
             globals.SessionFile,
+            globals.ReadFrom,
             globals.Json,
             globals.Timeout,
             UpCommand.Create(terminal, globals),

@@ -84,6 +84,8 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>The last known address of the leader.</summary>
     public virtual Uri? Leader => _dispatcher.Selector.Leader;
 
+    internal ClusterConnection Connection => _dispatcher.Connection;
+
     /// <summary>Lists and changes the cluster's members.</summary>
     public ClusterMembers Members => new(_dispatcher);
 
@@ -378,6 +380,11 @@ public partial class RaftClusterClient : IDisposable
             {
                 throw new ArgumentException($"An endpoint is an http or https address: {endpoint}", nameof(options));
             }
+        }
+
+        if (options.ReadFrom is { } from && !Enum.IsDefined(from))
+        {
+            throw new ArgumentException($"ReadFrom is Leader, Nearest or Listed, not {from}.", nameof(options));
         }
 
         // Validate the token up front: a line break in it would truncate requests.

@@ -88,6 +88,12 @@ public sealed record RaftClusterOptions
     public bool FollowLeader { get; init; } = true;
 
     /// <summary>
+    /// Which nodes serve gets, lists, counts and feeds. With null, linearizable reads go to the leader, and the others
+    /// to the first endpoint that works.
+    /// </summary>
+    public ReadFrom? ReadFrom { get; init; }
+
+    /// <summary>
     /// Whether every write gets a generated idempotency key, so that it can be retried when its outcome is unknown.
     /// Turn it off to save the cluster from storing responses. A call's <see cref="WriteOptions.Idempotency"/> takes
     /// precedence.

@@ -53,11 +53,19 @@ export async function* follow<T>(
   for (let failures = 0; !signal?.aborted; failures++) {
     if (failures > 0) await sleep(backoff(failures - 1), signal)
 
+    // The node may not be the one that has served the session so far, so a new feed waits for that.
+    const followsSession = dispatcher.balancer && !next && !resume
+
     // The session token names the history. A restored cluster rejects it, because its revisions mean other changes.
     const reply = await connect(dispatcher, {
       method: 'GET', path: '/v1/changes', query: { table, prefix, from: next, resume }, signal,
-      headers: { Accept: 'application/x-ndjson; session=true', 'Raft-Session': next || resume ? history : undefined },
+      headers: {
+        Accept: 'application/x-ndjson; session=true',
+        'Raft-Session': next || resume ? history : undefined,
+        'Raft-Consistency': followsSession ? 'session' : undefined,
+      },
       timeout: Infinity, waits: HEARTBEAT, hasProgress: true, owner, waitsForSites: !next && !resume,
+      readsRows: true, followsSession,
     }).catch((error: unknown) => {
       if (resume === undefined || !rejectsResume(error)) throw error
       resume = undefined
@@ -109,7 +117,7 @@ export async function* follow<T>(
       yield { revision: line.revision, changes, cursor: next ? `${next}@${history ?? ''}` : undefined, isReset }
       isReset = false
     }
-    if (!isNodeFine && !signal?.aborted) dispatcher.nodes.leave(reply.node)
+    if (!isNodeFine && !signal?.aborted) dispatcher.leave(reply.node)
   }
 }
 

@@ -12,6 +12,7 @@ export type {
 } from './rows.js'
 export type { Outcome, Problem, Schemas } from './schemas.js'
 export type { RowSteps } from './steps.js'
+export type { ReadFrom } from './calls/balancer.js'
 export { Session } from './calls/session.js'
 export type { ClientStatus } from './calls/status.js'
 export type { CurrentToken, TokenProvider } from './calls/tokens.js'

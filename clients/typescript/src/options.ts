@@ -62,6 +62,8 @@ export function read(path: string, options: ReadOptions, query?: Call['query']):
   return { method: 'GET', path, query, headers, timeout, signal, session, followsSession, waitsForSites, onPartial }
 }
 
+export const readRows: typeof read = (...args) => ({ ...read(...args), readsRows: true })
+
 export function write(method: string, path: string, options: WriteOptions, rest: Partial<Call> = {}): Call {
   const { timeout, signal, idempotencyKey, lock, durability, session } = options
   const headers = {

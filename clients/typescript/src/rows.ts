@@ -5,7 +5,7 @@ import { backoff, sleep } from './calls/time.js'
 import { hasCode } from './errors.js'
 import { type Filter, filterText, operand } from './filters.js'
 import { type IndexDefinition, Indexes } from './indexes.js'
-import { duration, json, read, type ReadOptions, write, type WriteOptions } from './options.js'
+import { duration, json, type ReadOptions, readRows, write, type WriteOptions } from './options.js'
 import type { Schemas } from './schemas.js'
 import { RowSteps } from './steps.js'
 
@@ -98,7 +98,7 @@ abstract class Rows<Item, Options extends Range> {
 
   async #page(options: Range & { after?: string }, owner?: Owner): Promise<Page<Item>> {
     const { order, pageSize: limit = 500, after } = options
-    const call = { ...read(this.#path, options, { ...queryOf(options), order, limit, after }), owner }
+    const call = { ...readRows(this.#path, options, { ...queryOf(options), order, limit, after }), owner }
     const { items, next } = await this.dispatcher.json<{ items: Item[], next: string | null }>(call)
     return { items: items.map(item => this.revived(item)), next: next ?? undefined }
   }
@@ -112,7 +112,7 @@ abstract class Rows<Item, Options extends Range> {
     options?: Omit<RangeOptions, 'order' | 'pageSize'> | Omit<Options, 'order' | 'pageSize'>,
   ): Promise<number> {
     const range = (options ?? {}) as Range
-    const call = read(this.#path, range, { ...queryOf(range), count: true })
+    const call = readRows(this.#path, range, { ...queryOf(range), count: true })
     return (await this.dispatcher.json<Schemas['Count']>(call)).count
   }
 
@@ -124,7 +124,7 @@ abstract class Rows<Item, Options extends Range> {
 
   /** @internal */
   protected async readRow<T>(key: string, options: ReadOptions, decode: (reply: Reply, call: Call) => T) {
-    const call = read(`${this.#path}/${segment(key)}`, options)
+    const call = readRows(`${this.#path}/${segment(key)}`, options)
     const reply = await unlessAbsent(this.dispatcher.send(call))
 
     // A proxy that compresses makes the ETag weak.

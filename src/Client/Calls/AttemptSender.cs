@@ -92,12 +92,12 @@ internal sealed class AttemptSender(
         call = sendsProof ? call with { Session = proof } : call;
         limits = limits with { Total = limits.Total - options.Time.GetElapsedTime(started) };
         var attempt = await ExchangeAsync(call, endpoint, limits, cancellation);
-        return learned.Judge(attempt, IssuedSession(call, attempt), sendsProof);
+        return learned.Judge(attempt, IssuedSession(call.Session, attempt), sendsProof);
     }
 
     /// <summary>The response's session token, unless it repeats the request's, which may be another site's.</summary>
-    private static string? IssuedSession(Call call, Attempt attempt) =>
-        attempt is Attempt.Responded response && (response.ShowsData || response.Headers.Session != call.Session)
+    internal static string? IssuedSession(string? sent, Attempt attempt) =>
+        attempt is Attempt.Responded response && (response.ShowsData || response.Headers.Session != sent)
             ? response.Headers.Session
             : null;
 
@@ -121,7 +121,7 @@ internal sealed class AttemptSender(
                     : transport.SendAsync(request, endpoint, timer)
             );
             var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
-            addresses.Observe(endpoint, IssuedSession(call, parsed));
+            addresses.Observe(endpoint, IssuedSession(call.Session, parsed));
             return parsed with { SentAt = timer.StartedAt, Endpoint = endpoint };
         }
         catch (OperationCanceledException stopped)

@@ -57,6 +57,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>Whether sending the call to the leader saves a hop.</summary>
     internal bool PrefersLeader { get; init; }
 
+    /// <summary>Whether <see cref="RaftClusterOptions.ReadFrom"/> applies to it.</summary>
+    internal bool ReadsRows { get; init; }
+
     /// <summary>
     /// Whether the response is at least as new as everything this client has seen. Its session token may then replace
     /// one whose revision is unknown, such as a token that was adopted from another client.

@@ -11,7 +11,9 @@ internal sealed class ClusterConnection
         Transport = transport;
         Monitor = new NodeMonitor(options, transport.Http, transport);
         Addresses = new AddressBook(options);
-        Selector = new EndpointSelector(options.Endpoints, options.FollowLeader, Monitor, Addresses);
+        Balancer = options.ReadFrom is { } from ? new ReadBalancer(from) : null;
+        Survey = Balancer is null ? null : new ReadSurvey(options, Balancer);
+        Selector = new EndpointSelector(options.Endpoints, options.FollowLeader, Monitor, Addresses, Balancer);
         Telemetry = new ClientTelemetry(options);
         RenewalTime = options.Time == TimeProvider.System ? new RenewalThreads() : options.Time;
     }
@@ -23,6 +25,11 @@ internal sealed class ClusterConnection
     internal AddressBook Addresses { get; }
 
     internal EndpointSelector Selector { get; }
+
+    /// <summary>Null without <see cref="RaftClusterOptions.ReadFrom"/>, as <see cref="Survey"/> is.</summary>
+    internal ReadBalancer? Balancer { get; }
+
+    internal ReadSurvey? Survey { get; }
 
     internal ClientTelemetry Telemetry { get; }
 

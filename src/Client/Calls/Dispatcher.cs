@@ -48,6 +48,8 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
 
     internal EndpointSelector Selector => _selector;
 
+    internal AttemptSender Sender => _sender;
+
     internal RaftClusterOptions Options => options;
 
     internal TimeProvider Time => options.Time;
@@ -105,8 +107,9 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         for (var attempts = 1; ; attempts++)
         {
             cancellation.ThrowIfCancellationRequested();
+            var reader = call.ReadsRows ? await ChooseReaderAsync(timeout, cancellation) : null;
             var remaining = timeout - options.Time.GetElapsedTime(started);
-            var endpoint = _selector.Choose(call.PrefersLeader);
+            var endpoint = reader?.Address ?? _selector.Choose(call.PrefersLeader);
             if (remaining <= TimeSpan.Zero)
             {
                 // A backoff delay may overshoot. On a busy machine the timeout may even expire before the first
@@ -127,7 +130,11 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
 
             var attempt =
                 batched
-                ?? (isUnbatched ? await _sender.SendAsync(call, endpoint, limits, cancellation) : MustStayBatched());
+                ?? (
+                    isUnbatched
+                        ? await Track(reader, _sender.SendAsync(call, endpoint, limits, cancellation))
+                        : MustStayBatched()
+                );
 
             trace.Attempted(endpoint, attempt);
             // 2. A restored cluster rejects older session tokens. Retry once, with the token that it offers or with
@@ -188,6 +195,20 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             }
         }
     }
+
+    /// <summary>The node that <see cref="RaftClusterOptions.ReadFrom"/> asks for; null if there is none.</summary>
+    internal async ValueTask<ReadBalancer.Node?> ChooseReaderAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        if (connection.Survey is { } survey)
+        {
+            await survey.RefreshAsync(this, timeout, cancellation);
+        }
+
+        return connection.Balancer?.Choose();
+    }
+
+    private Task<Attempt> Track(ReadBalancer.Node? reader, Task<Attempt> sending) =>
+        reader is null ? sending : connection.Balancer!.TrackAsync(reader, sending);
 
     /// <summary>
     /// Ends a call after its last attempt: returns the response, or throws. <paramref name="failures"/> has the earlier
@@ -333,6 +354,13 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         if (waitsAtNode && remaining > _maxUnwatchedWait * 2 && !Monitor.HasAlternative(endpoint))
         {
             return _maxUnwatchedWait;
+        }
+
+        // The monitor has no witness for a client's only endpoint, but a read can go to a node that a survey has found.
+        var hasOtherReaders = call is { ReadsRows: true, MayScan: false } && connection.Balancer is { Count: > 1 };
+        if (hasOtherReaders && !Monitor.HasAlternative(endpoint) && Timeouts.Of(options.SilenceTimeout) < remaining)
+        {
+            return options.SilenceTimeout;
         }
 
         // Stay with this node if leaving early would make a write's outcome unknown, if the call is meant to wait

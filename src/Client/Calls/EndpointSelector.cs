@@ -10,11 +10,13 @@ namespace RaftCluster.Client;
 /// <param name="followLeader">Whether to send calls to the leader directly. If not, the nodes forward them.</param>
 /// <param name="monitor">Knows which nodes are unresponsive, and should be avoided.</param>
 /// <param name="addresses">Knows which advertised addresses lead to this cluster.</param>
+/// <param name="balancer">Is told of failures, if the client has one.</param>
 internal sealed class EndpointSelector(
     ImmutableArray<Uri> endpoints,
     bool followLeader,
     NodeMonitor monitor,
-    AddressBook addresses
+    AddressBook addresses,
+    ReadBalancer? balancer
 )
 {
     // The index of the current endpoint.
@@ -51,6 +53,7 @@ internal sealed class EndpointSelector(
     /// <summary>Prefers other nodes from now on, because this one was unreachable or unavailable.</summary>
     internal void Avoid(Uri endpoint)
     {
+        balancer?.Avoid(endpoint);
         if (endpoint == _leader)
         {
             _leader = null;
@@ -100,9 +103,8 @@ internal sealed class EndpointSelector(
             return;
         }
 
-        if (url?.Scheme == Uri.UriSchemeHttp && endpoints.All(each => each.Scheme == Uri.UriSchemeHttps))
+        if (IsDowngrade(url))
         {
-            // A node that has switched to TLS may not have announced it yet. Never downgrade to plain HTTP.
             return;
         }
 
@@ -122,9 +124,15 @@ internal sealed class EndpointSelector(
     /// Whether a leader was named whose address is unknown. Returns true to only one caller, which then looks it up.
     /// </summary>
     internal bool TakeUnresolvedLeader(bool isView) =>
-        (isView ? _mayViewsResolve : _mayResolve)
+        MayListMembers(isView)
         && Volatile.Read(ref _unresolved) is not null
         && Interlocked.Exchange(ref _unresolved, null) is not null;
+
+    internal bool MayListMembers(bool isView) => isView ? _mayViewsResolve : _mayResolve;
+
+    /// <summary>A node that has switched to TLS may not have announced it yet. Never go back to plain HTTP.</summary>
+    internal bool IsDowngrade(Uri? url) =>
+        url?.Scheme == Uri.UriSchemeHttp && endpoints.All(static each => each.Scheme == Uri.UriSchemeHttps);
 
     /// <summary>Lets nodes forward from now on, because the token may not read the members' addresses.</summary>
     internal void StopResolvingLeaders(bool isView)

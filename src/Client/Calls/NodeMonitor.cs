@@ -18,7 +18,10 @@ namespace RaftCluster.Client;
 /// </remarks>
 internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http, Transport? transport = null)
 {
-    private const int MaxProbeResponseLength = 64 << 10;
+    /// <summary>The check "store" is excluded, because it would make the node write to its disk.</summary>
+    internal const string ProbeTarget = "/readyz?exclude=store";
+
+    internal const int MaxProbeResponseLength = 64 << 10;
 
     private static readonly TimeSpan _probeTimeout = TimeSpan.FromSeconds(5);
 
@@ -227,8 +230,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         try
         {
             using var timeout = new CancellationTokenSource(_probeTimeout + Interval, _time);
-            // The check "store" is excluded, because it would make the node write to its disk for each probe.
-            using var request = Requests.Message(_anonymous, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
+            using var request = Requests.Message(_anonymous, HttpMethod.Get, node.Endpoint, ProbeTarget);
             using var response = await SendProbeAsync(request, node.Endpoint, timeout.Token);
             // A node that is not ready, or rejects the probe, is still alive. A 502 or 504 may come from a proxy in
             // front of a dead one.

@@ -28,7 +28,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     internal bool ThrowsOnRejection(WriteOptions write) => write.ThrowOnRefusal ?? options.ThrowOnRefusal;
 
     /// <summary>Builds a read. The name is that of the operation in traces, and the target is path and query.</summary>
-    internal Call Read(string name, string target, ReadOptions read)
+    internal Call Read(string name, string target, ReadOptions read, bool ofRows = false)
     {
         read = user is null ? read : read with { Session = read.Session ?? user };
 
@@ -60,6 +60,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             FollowsSession = isSessionRead && read.Session is null,
             MayDropSession = token is not null && (!isSessionRead || read.Session is not null),
             PrefersLeader = consistency is Consistency.Linearizable,
+            ReadsRows = ofRows,
             // Such a response is at least as new as all that this client has seen at this site.
             AdvancesSession = consistency is Consistency.Linearizable or Consistency.Session,
             OnPartial = read.OnPartial,

@@ -23,7 +23,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         options ??= ReadOptions.Default;
         var target =
             $"{path}/{KeyPath.Encode(key, _isOpaque)}" + (options.Revision is { } at ? $"?rev={Text(at)}" : "");
-        var response = await dispatcher.SendAsync(requests.Read($"{name}.get", target, options), cancellation);
+        var response = await dispatcher.SendAsync(
+            requests.Read($"{name}.get", target, options, ofRows: true),
+            cancellation
+        );
         if (IsAbsent(response))
         {
             return new GetResult(Row: null, response.Headers.Source) { Context = response.Headers.Context };
@@ -243,7 +246,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         options ??= ReadOptions.Default;
         var target = RangeTarget.Page(path, query, after, options.Revision);
         var response = await dispatcher.SendAsync(
-            requests.Read($"{name}.list", target, options) with
+            requests.Read($"{name}.list", target, options, ofRows: true) with
             {
                 MaxResponse = maxResponseBytes,
                 MayScan = !query.Where.IsDefaultOrEmpty,
@@ -261,7 +264,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         ArgumentNullException.ThrowIfNull(query);
         options ??= ReadOptions.Default;
         var target = RangeTarget.Count(path, query, options.Revision);
-        var call = requests.Read($"{name}.count", target, options) with { MayScan = !query.Where.IsDefaultOrEmpty };
+        var call = requests.Read($"{name}.count", target, options, ofRows: true) with
+        {
+            MayScan = !query.Where.IsDefaultOrEmpty,
+        };
         var response = await dispatcher.SendAsync(call, cancellation);
         return ListBody(response).Count ?? throw Requests.Malformed("a count");
     }

@@ -74,7 +74,9 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var endpoint = _dispatcher.Selector.Choose(prefersLeader: false);
+            var timeout = Timeouts.Of(_query.Patience ?? Timeouts.Endless);
+            var reader = await _dispatcher.ChooseReaderAsync(timeout, cancellationToken);
+            var endpoint = reader?.Address ?? _dispatcher.Selector.Choose(prefersLeader: false);
             // Once Next is set, the snapshot is complete, and there is nothing of it to resume.
             resume = Next is null ? resume : null;
             var (feed, failed) = await FeedConnection.OpenAsync(
@@ -221,7 +223,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 return false;
             case FeedLine.Closed closed:
                 Advance(closed.Next);
-                // A slow reader or an expired token is not the node's fault, so the feed reconnects to the same node.
+                // A slow reader or an expired token is not the node's fault, so the feed may return to the same node.
                 if (closed.Reason is not ("slow" or "unauthenticated"))
                 {
                     _dispatcher.Selector.Avoid(endpoint);

@@ -55,6 +55,30 @@ internal sealed class FeedConnection : IDisposable
         CancellationToken cancellation
     )
     {
+        var (proof, unproven) = await dispatcher.Sender.CheckAsync(endpoint, _limits.Idle, cancellation);
+        if (unproven is not null)
+        {
+            return (null, unproven);
+        }
+
+        // A cluster that has taken a learned address over since its check rejects either token.
+        var (feed, failed) = await RequestAsync(dispatcher, endpoint, target, session ?? proof, cancellation);
+        if (failed is not null && dispatcher.Connection.Addresses.FindLearned(endpoint) is { } learned)
+        {
+            failed = learned.Judge(failed, AttemptSender.IssuedSession(session, failed), hasSentProof: session is null);
+        }
+
+        return (feed, failed);
+    }
+
+    private static async Task<(FeedConnection? Feed, Attempt? Failed)> RequestAsync(
+        Dispatcher dispatcher,
+        Uri endpoint,
+        string target,
+        string? session,
+        CancellationToken cancellation
+    )
+    {
         using var timer = new AttemptTimer(dispatcher.Monitor, endpoint, _limits, cancellation);
         HttpResponseMessage? response = null;
         try
@@ -64,6 +88,12 @@ internal sealed class FeedConnection : IDisposable
             if (session is not null)
             {
                 request.Headers.Put("Raft-Session", session);
+            }
+
+            // The node may not be the one that has served the session so far.
+            if (dispatcher.Options.ReadFrom is not null)
+            {
+                request.Headers.Put("Raft-Consistency", WireNames.Of(Consistency.Session));
             }
 
             response = await dispatcher.Http.SendAsync(request, timer.Token);

@@ -78,6 +78,9 @@ public sealed class RaftClusterSettings
     /// <inheritdoc cref="RaftClusterOptions.FollowLeader"/>
     public bool FollowLeader { get; set; } = true;
 
+    /// <inheritdoc cref="RaftClusterOptions.ReadFrom"/>
+    public ReadFrom? ReadFrom { get; set; }
+
     /// <inheritdoc cref="RaftClusterOptions.Idempotent"/>
     public bool Idempotent { get; set; } = true;
 
@@ -124,6 +127,7 @@ public sealed class RaftClusterSettings
             ConnectTimeout = ConnectTimeout,
             Consistency = Consistency,
             FollowLeader = FollowLeader,
+            ReadFrom = ReadFrom,
             Idempotent = Idempotent,
             GatherWrites = GatherWrites,
             Http2 = Http2,

@@ -29,6 +29,7 @@ internal static class SettingsReader
         ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = ParseTime(text),
         ["Consistency"] = (settings, text) => settings.Consistency = ParseConsistency(text),
         ["FollowLeader"] = (settings, text) => settings.FollowLeader = ParseBoolean(text),
+        ["ReadFrom"] = (settings, text) => settings.ReadFrom = ParseReadFrom(text),
         ["Idempotent"] = (settings, text) => settings.Idempotent = ParseBoolean(text),
         ["GatherWrites"] = (settings, text) => settings.GatherWrites = ParseBoolean(text),
         ["Http2"] = (settings, text) => settings.Http2 = ParseBoolean(text),
@@ -157,6 +158,11 @@ internal static class SettingsReader
 
     private static bool ParseBoolean(string text) =>
         bool.TryParse(text, out var isOn) ? isOn : throw new FormatException("write true or false.");
+
+    private static ReadFrom ParseReadFrom(string text) =>
+        text.All(char.IsAsciiLetter) && Enum.TryParse<ReadFrom>(text, ignoreCase: true, out var from)
+            ? from
+            : throw new FormatException("write Leader, Nearest or Listed.");
 
     private static Consistency ParseConsistency(string text) =>
         Enum.TryParse<Consistency>(text, ignoreCase: true, out var level)

@@ -18,6 +18,7 @@ public sealed class SettingsTests
     [Theory]
     [InlineData("RaftCluster:Endpoint=http://a:1", "RaftCluster:Endpoint is no setting")]
     [InlineData("RaftCluster:Timeout=30", "RaftCluster:Timeout is '30'")]
+    [InlineData("RaftCluster:ReadFrom=7", "RaftCluster:ReadFrom is '7'")]
     [InlineData("RaftCluster:Http2=yes", "RaftCluster:Http2 is 'yes'")]
     [InlineData("RaftCluster:ConnectionName=other", "no ConnectionStrings:other")]
     [InlineData("ConnectionStrings:raft=Endpoints=http://a:1;Timeout=x", "ConnectionStrings:raft: timeout is 'x'")]
@@ -51,6 +52,13 @@ public sealed class SettingsTests
         Assert.Equal(
             ["http://a:1"],
             Read("RaftCluster:Unknown=1", settings => settings.Endpoints.Add("http://a:1")).Endpoints
+        );
+
+    [Fact]
+    public void ReadFrom_reaches_the_options() =>
+        Assert.Equal(
+            ReadFrom.Nearest,
+            Read("ConnectionStrings:raft=Endpoints=http://a:1;ReadFrom=nearest").ToOptions().ReadFrom
         );
 
     private static RaftClusterSettings Read(string configuration, Action<RaftClusterSettings>? configure = null)

@@ -29,6 +29,8 @@ export interface Call {
   session?: Session
   /** Gets the `Raft-Covers` of a result. */
   onPartial?: (covers: string) => void
+  /** The option `readFrom` applies to it. */
+  readsRows?: boolean
   /** Another call may have used its idempotency key. */
   hasCallersKey?: boolean
   /** It runs in the background, so the time that it waits for a rate limit does not count for its timeout. */

@@ -1,4 +1,6 @@
-import { isOtherHistory } from '../errors.js'
+import { hasCode, isOtherHistory } from '../errors.js'
+import type { Schemas } from '../schemas.js'
+import { Balancer, type Reader, type ReadFrom, SURVEY_TIMEOUT } from './balancer.js'
 import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
@@ -14,6 +16,8 @@ import { type CurrentToken, SignedOut, type TokenProvider, Tokens } from './toke
 export interface ClientOptions {
   /** The URLs of the nodes, or that of a load balancer. The client starts with the first. */
   nodes: string | readonly string[]
+  /** Which nodes serve gets, lists, counts and feeds. By default it is the one that takes the writes. */
+  readFrom?: ReadFrom
   /** A token or JWT, or a callback that renews it. The client caches what the callback returns. */
   token?: string | TokenProvider
   /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
@@ -52,6 +56,7 @@ const hasNoNetwork = () => isBrowser && !navigator.onLine
 /** Tries a call at one node after another, until it succeeds, is rejected for good, or times out. */
 export class Dispatcher {
   readonly nodes: Nodes
+  readonly balancer: Balancer | undefined
   readonly tokens: Tokens
   readonly status: Status
   readonly session: Session
@@ -63,8 +68,11 @@ export class Dispatcher {
   /** The nodes whose last response has shown that they repeat a request's `no-store`. */
   readonly #repeatNoStore: Set<string>
 
+  /** A user who may not list the members stops all views from asking, but not the client itself. */
+  readonly #mayList: { client: boolean, view: boolean }
+
   constructor(options: ClientOptions) {
-    const { nodes, timeout = 15_000, silenceTimeout = 1500, fetch: send, view } = options
+    const { nodes, readFrom, timeout = 15_000, silenceTimeout = 1500, fetch: send, view } = options
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
 
     this.#silenceTimeout = silenceTimeout
@@ -73,6 +81,8 @@ export class Dispatcher {
     this.#fetch = (target, init) => (send ?? fetch)(target, init)
     this.nodes = view?.of.nodes ?? new Nodes([nodes].flat(), silenceTimeout, this.#fetch)
     this.#repeatNoStore = view ? view.of.#repeatNoStore : new Set()
+    this.balancer = readFrom ? new Balancer(readFrom, this.nodes.all, this.#fetch) : view?.of.balancer
+    this.#mayList = view ? view.of.#mayList : { client: true, view: true }
     this.#isView = view !== undefined
     this.session = view?.session ?? new Session()
     this.tokens = new Tokens(options.token, options.currentToken)
@@ -102,9 +112,12 @@ export class Dispatcher {
     const session = call.session ?? this.session
     const isUsersSession = call.session !== undefined || this.#isView
     const maximumWait = MAXIMUM_WAIT + 1000 * Math.floor((call.body?.length ?? 0) / SLOWEST_REPLICATION / 1000)
+    const balancer = call.readsRows ? this.balancer : undefined
     for (let failed = 0; ;) {
+      if (balancer) await balancer.refresh(() => this.#listMembers(), deadline - now(), call.signal)
       const token = await this.#token(call, owner, rejected, deadline, failures)
-      const [node, held, sentAt] = [this.nodes.current, session.token, now()]
+      const reader = balancer?.choose()
+      const [node, held, sentAt] = [reader?.url ?? this.nodes.current, session.token, now()]
       const ofOtherSites = call.waitsForSites ? session.tokenOfOtherSites(!isUsersSession) : undefined
       const grant = call.headers?.['Raft-Session']
 
@@ -122,8 +135,9 @@ export class Dispatcher {
       else if (isFenced && isUsersSession && ofOtherSites) headers.set('Raft-Session', ofOtherSites)
 
       // Each attempt may take longer than the one before, so that a slow response arrives too.
-      const idleTimeout = FIRST_IDLE_TIMEOUT + (call.waits ?? sentAt - startedAt)
-      const attempt = await this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
+      const idleTimeout = this.#firstIdleTimeout(call, node) + (call.waits ?? sentAt - startedAt)
+      const sending = this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
+      const attempt = await (reader ? this.#track(reader, sending, headers) : sending)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
       const isSessionRejected = sendsSession && isOtherHistory(reply?.problem)
       if (isSessionRejected && session.token === held) session.restart(reply?.headers.get('Raft-Session'))
@@ -136,7 +150,7 @@ export class Dispatcher {
 
       failures.add(node, attempt)
       if (call.signal?.aborted) throw failures.aborted()
-      if (!reply || isNodeFailure(reply)) this.status.fail(node)
+      if ((!reply || isNodeFailure(reply)) && this.nodes.all.includes(node)) this.status.fail(node)
       if (now() - sentAt >= LONG_ATTEMPT) [failed, rejected] = [0, undefined]
       if (reply?.status === 401 && rejected === undefined && token !== undefined) {
         rejected = token
@@ -155,7 +169,7 @@ export class Dispatcher {
       if (reply && !isRetryable(call, reply)) throw failures.rejected(reply)
 
       // Each node counts a caller's limit for itself. A client that moved on would evade it.
-      if (reply?.status !== 429) this.nodes.leave(node)
+      if (reply?.status !== 429) this.leave(node)
 
       // Another node may be fine. So only a response, or a whole round without one, is a reason to pause.
       const round = Math.floor(failed++ / this.nodes.all.length)
@@ -164,6 +178,40 @@ export class Dispatcher {
       if (reply?.status === 429 && call.outlastsLimits) deadline = now() + pause + timeout
       if (now() + pause >= deadline) throw failures.timedOut()
       if (pause > 0) await sleep(pause, call.signal)
+    }
+  }
+
+  leave(node: string): void {
+    this.nodes.leave(node)
+    this.balancer?.avoid(node)
+  }
+
+  /** Probes have no witness for a client's only URL, but a read can go to a node that the balancer has found. */
+  #firstIdleTimeout(call: Call, node: string): number {
+    const hasOtherReaders = call.readsRows && (this.balancer?.count ?? 0) > 1
+    return hasOtherReaders && !this.nodes.hasAlternative(node) ? this.#silenceTimeout : FIRST_IDLE_TIMEOUT
+  }
+
+  /** Counts a read at its node, and discards the response of another cluster. */
+  async #track(reader: Reader, sending: Promise<Attempt>, sent: Headers): Promise<Attempt> {
+    reader.reads++
+    const attempt = await sending.finally(() => reader.reads--)
+    if (attempt.kind !== 'reply') return attempt
+    if (this.balancer?.accepts(reader.url, attempt.reply.headers, sent.get('Raft-Session'))) return attempt
+    attempt.reply.stream?.close()
+    return { kind: 'lost', cause: new Error('it does not respond as a member of this cluster') }
+  }
+
+  async #listMembers() {
+    const caller = this.#isView ? 'view' : 'client'
+    if (!this.#mayList[caller]) return undefined
+    const call = { method: 'GET', path: '/v1/cluster', timeout: SURVEY_TIMEOUT, session: new Session() }
+    try {
+      const reply = await this.send(call)
+      return { view: jsonOf(reply, call) as Schemas['Cluster'], headers: reply.headers }
+    } catch (error) {
+      this.#mayList[caller] = !hasCode(error, 'forbidden')
+      throw error
     }
   }
 
@@ -209,7 +257,7 @@ export class Dispatcher {
     const send = (signal: AbortSignal) => this.#fetch(url, { ...init, signal })
 
     // A single URL may be a load balancer, where probes can't find the silent node.
-    const isHedged = this.nodes.all.length === 1 && !isWrite(call) && !call.waits
+    const isHedged = !this.nodes.hasAlternative(node) && !isWrite(call) && !call.waits
     return exchange.run(isHedged ? hedged(send, this.#silenceTimeout) : send, streams, call.hasProgress)
   }
 

@@ -4,6 +4,7 @@ import { after, now, within } from './time.js'
 type Health = 'ready' | 'cut-off' | 'silent'
 
 const PROBE_TIMEOUT = 5000
+export const PROBE_PATH = '/readyz?exclude=store'
 
 /**
  * Chooses the node for all calls of a client, and tells a silent node from a slow one. A node is silent when it leaves
@@ -38,6 +39,10 @@ export class Nodes {
     if (node === this.#current) this.#current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node
   }
 
+  hasAlternative(node: string): boolean {
+    return this.all.some(other => other !== node)
+  }
+
   heard(node: string): void {
     this.#heardAt.set(node, now())
     this.#suspects.delete(node)
@@ -45,7 +50,7 @@ export class Nodes {
 
   /** Whether a node that responds has lost its leader, while another node has one. */
   async isCutOff(node: string): Promise<boolean> {
-    return this.all.length > 1 && this.#check(node)
+    return this.hasAlternative(node) && this.#check(node)
   }
 
   /**
@@ -53,7 +58,7 @@ export class Nodes {
    * @param patience For how many milliseconds silence is expected, unless another call fails at the node.
    */
   watch(node: string, onSilent: () => void, patience: number): () => void {
-    if (this.all.length === 1) return () => undefined
+    if (!this.hasAlternative(node)) return () => undefined
     const expectedUntil = now() + patience
     let isOver = false
     const next = (isSilent: boolean) => {
@@ -113,7 +118,7 @@ export class Nodes {
 
   async #probe(node: string, signal: AbortSignal): Promise<Health> {
     try {
-      const response = await this.#fetch(`${node}/readyz?exclude=store`, { signal, cache: 'no-store' })
+      const response = await this.#fetch(node + PROBE_PATH, { signal, cache: 'no-store' })
       const checks = await response.text()
 
       // A proxy sends these for a node that it can't reach.
@@ -126,7 +131,7 @@ export class Nodes {
   }
 }
 
-function baseOf(url: string): string {
+export function baseOf(url: string): string {
   if (!/^https?:\/\//i.test(url)) throw new RangeError(`A node's URL begins with http:// or https://: ${url}`)
   const { origin, pathname } = new URL(url)
   return origin + pathname.replace(/\/+$/, '')

@@ -5,6 +5,9 @@ const HISTORY_LENGTH = 17
 const SITE_TOKEN_LENGTH = 92
 const MAXIMUM_SITES = 8
 
+/** The cluster that a response is from. */
+export const historyOf = (headers: Headers) => headers.get('Raft-Session')?.slice(0, HISTORY_LENGTH)
+
 const isOfSites = (token: string | undefined): token is string => !!token && token.length % SITE_TOKEN_LENGTH === 0
 const siteOf = (token: string) => token.slice(40, 52)
 

@@ -190,9 +190,30 @@ const failover = fault => async ({ client, control, name }) => {
   return `the slowest of ${added} writes took ${slowest} ms`
 }
 
+/** The client knows one node, and finds the others. */
+async function nearest({ nodes, control, name }) {
+  const served = new Set()
+  const client = new RaftCluster({
+    nodes: nodes[0], readFrom: 'nearest', token: await control('token', { role: 'write' }), timeout: TIMEOUT,
+    fetch(url, init) {
+      if (init.method === 'GET' && url.includes('/v1/kv/')) served.add(new URL(url).origin)
+      return fetch(url, init)
+    },
+  })
+  for (let value = 0; value < 30 || served.size < nodes.length; value++) {
+    equal(value < 10_000, true)
+    await client.kv.put(name, `${value}`)
+    const feed = client.follow({ table: 'kv', prefix: name, from: 0 })
+    const [row, first] = await Promise.all([client.kv.get(name, { consistency: 'session' }), feed.next()])
+    equal([row.value, first.value.changes[0].after.value], [`${value}`, `${value}`])
+    await feed.return()
+  }
+}
+
 export async function runAll(platform, control) {
   const scenarios = {
-    rows, indexes, locks, revokedToken, rateLimit, killedLeader: failover('kill'), frozenLeader: failover('freeze'),
+    rows, indexes, locks, revokedToken, rateLimit, nearest,
+    killedLeader: failover('kill'), frozenLeader: failover('freeze'),
   }
   const token = await control('token', { role: 'admin' })
   for (const [title, scenario] of Object.entries(scenarios)) {

@@ -145,6 +145,11 @@ internal static class FeedSpec
                         + "application/json: one batch, of the events that are there or that come within the wait. "
                         + "With the parameter session=true, a stream announces session tokens that cover its events."
                 ),
+                InHeader(
+                    HeaderNames.Consistency,
+                    Text,
+                    "With session, a feed without from, or from 0, starts once the node has what Raft-Session names."
+                ),
                 .. RequestHeaders.OfNode,
             ],
             Responses =

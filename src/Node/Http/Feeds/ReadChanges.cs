@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Budgets;
 
@@ -62,10 +63,16 @@ internal static class ReadChanges
 
     /// <summary>
     /// A session token that is ahead of this node is "undecided": either the node lags, or the cluster has lost that
-    /// revision. The node then catches up with the leader to find out.
+    /// revision. The node then catches up with the leader to find out. A reader that asks for session consistency
+    /// also waits at a node that is known to lag, so that its feed does not begin before what it has seen.
     /// </summary>
     private static ValueTask VerifySessionIfAheadAsync(Call call, FeedQuery query) =>
-        call.Options.IsSessionUndecided ? VerifySessionAsync(call, query) : CheckLastEventAsync(call, query);
+        call.Options.IsSessionUndecided || StartsInSession(call, query)
+            ? VerifySessionAsync(call, query)
+            : CheckLastEventAsync(call, query);
+
+    private static bool StartsInSession(Call call, FeedQuery query) =>
+        call.Options.Consistency == ReadConsistency.Session && query is { From: null or 0, ResumeAt: null };
 
     private static async ValueTask VerifySessionAsync(Call call, FeedQuery query)
     {
@@ -74,6 +81,11 @@ internal static class ReadChanges
         using (var deadline = Deadline.Start(call.Api.Options.Wait, call.Api))
         {
             problem = query.Check(call, out _) ?? await SessionCheck.SettleAsync(call, deadline);
+            if (problem is null && StartsInSession(call, query))
+            {
+                var result = await call.Api.Gate.OpenAsync(call.Options.ReadFreshness, deadline.Token);
+                problem = result == ReadGateResult.Open ? null : ReadAdmission.Rejection(result, call.Options);
+            }
         }
 
         await (problem is null ? CheckLastEventAsync(call, query) : call.RejectAsync(problem));

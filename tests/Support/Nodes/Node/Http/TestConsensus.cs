@@ -295,8 +295,14 @@ internal sealed partial class TestConsensus(
     public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) =>
         WaitAsync(() => store.Applied.Index >= index, cancellation);
 
-    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) =>
-        WaitAsync(() => store.Applied.Revision >= revision, cancellation);
+    /// <summary>Happens when a reader starts to wait for a revision.</summary>
+    public Action? BeforeRevisionWait { get; set; }
+
+    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation)
+    {
+        BeforeRevisionWait?.Invoke();
+        return WaitAsync(() => store.Applied.Revision >= revision, cancellation);
+    }
 
     public async ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation)
     {
