@@ -41,6 +41,7 @@ internal static partial class BenchCommand
             Gaps(),
             Kills(),
             Spread(),
+            OfReplicas(),
             ManyTables(),
             Elections(),
             Answer(),

@@ -8,11 +8,13 @@ var report = new Option<string[]>("--report")
     Description = "Only calls the nodes at these URLs, and prints each call, for 'bench gaps'.",
     AllowMultipleArgumentsPerToken = true,
 };
+var nearest = new Option<string?>("--nearest") { Description = "Only reads near this URL, for 'bench replicas'." };
 var command = new RootCommand("Measures how long each kind of call of the .NET client stalls when a node freezes.")
 {
     repeat,
     node,
     report,
+    nearest,
 };
 command.SetAction(
     async (parsed, cancellationToken) =>
@@ -20,6 +22,12 @@ command.SetAction(
         if (parsed.GetValue(report) is [_, ..] urls)
         {
             await ReportRun.RunAsync([.. urls.Select(url => new Uri(url))], cancellationToken);
+            return 0;
+        }
+
+        if (parsed.GetValue(nearest) is { } endpoint)
+        {
+            await NearestRun.RunAsync(new Uri(endpoint), cancellationToken);
             return 0;
         }
 

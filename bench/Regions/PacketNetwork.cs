@@ -29,6 +29,8 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
     private readonly List<FileStream> _devices = [];
     private readonly List<Process> _namespaces = [];
 
+    private long[,] _bytes = new long[Client + 1, Client + 1];
+
     // The packets on their way, by the timestamp of their arrival. It is also the lock of the fields below.
     private readonly PriorityQueue<(int To, byte[] Packet), (long Arrives, long Order)> _inFlight = new();
     private readonly long[,] _busyUntil = new long[Links.Nodes, Links.Nodes];
@@ -37,6 +39,9 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
 
     /// <summary>Whether packets between nodes pass at once too, to prepare a measurement quickly.</summary>
     public bool IsBypassed { get; set; }
+
+    /// <summary>The bytes that each host has sent to each other since the last call.</summary>
+    public long[,] TakeBytes() => Interlocked.Exchange(ref _bytes, new long[Client + 1, Client + 1]);
 
     /// <summary>Where a node runs, by its number from 0.</summary>
     public ServerHost HostOf(int node) =>
@@ -51,7 +56,7 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
     {
         if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess)
         {
-            throw new IOException("regions needs root on Linux, for network namespaces");
+            throw new IOException("this needs root on Linux, for network namespaces");
         }
 
         for (var host = 0; host <= Client; host++)
@@ -153,6 +158,7 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
                     continue;
                 }
 
+                _bytes[from, to] += packet.Length;
                 if (IsBypassed || from == Client || to == Client)
                 {
                     Deliver(to, packet);

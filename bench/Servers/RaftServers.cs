@@ -38,6 +38,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <summary>Where a first member runs, by its number from 0.</summary>
     public Func<int, ServerHost> HostOf { get; init; } = _ => ServerHost.Loopback;
 
+    /// <summary>Where the nodes that join run.</summary>
+    public ServerHost JoinHost { get; init; } = ServerHost.Loopback;
+
     /// <summary>Further options of the nodes that join.</summary>
     public string[] JoinOptions { get; set; } = [];
 
@@ -98,11 +101,11 @@ internal sealed class RaftServers(string program, string folder, params string[]
         var ports = ServerProcess.FreePorts(2);
         var leader = await NodeAsync(Via.Leader, stop);
         var process = Start(
-            [.. Arguments(name, IPAddress.Loopback, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions],
+            [.. Arguments(name, JoinHost.Address, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions],
             name,
-            ServerHost.Loopback
+            JoinHost
         );
-        return new Newcomer(new IPEndPoint(IPAddress.Loopback, ports[0]), process, name);
+        return new Newcomer(new IPEndPoint(JoinHost.Address, ports[0]), process, name);
     }
 
     /// <inheritdoc/>
