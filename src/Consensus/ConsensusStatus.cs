@@ -62,6 +62,9 @@ public sealed record MemberStatus(
     /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
     public PeerDiskSpace? DiskSpace { get; init; }
 
+    /// <summary>The member from which a read replica gets the log. Only the leader knows.</summary>
+    public string? FedBy { get; init; }
+
     /// <summary>The trouble that it has reported in the last seconds; <c>Ok</c> for none.</summary>
     public DiskHealth DiskHealth { get; init; }
 

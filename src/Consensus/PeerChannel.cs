@@ -18,7 +18,7 @@ internal enum PeerChannel : byte
     /// <summary>Snapshot transfers, which have no time bound.</summary>
     Snapshots = 4,
 
-    /// <summary>A leader's order to take over, which must not wait for a follower's queries.</summary>
+    /// <summary>A leader's orders to take over or to feed, which must not wait for a follower's queries.</summary>
     Orders = 5,
 
     /// <summary>Transactions that a follower forwards to the leader, which take as long as a commit.</summary>

@@ -10,12 +10,10 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// snapshots and backups. A holder keeps what it needs while it responds and gains, up to a share of the room, which is
 /// the space that is left until the disk is low. So no holder can stop writes.
 /// </summary>
-/// <param name="leadingTerm">Returns the term in which this node leads; null if it does not.</param>
 internal sealed partial class Retention(
     IRaftLog log,
     PeerTable peers,
     SnapshotCache copies,
-    Func<long?> leadingTerm,
     ConsensusOptions options,
     TimeProvider time,
     ILogger logger
@@ -37,7 +35,7 @@ internal sealed partial class Retention(
     /// <param name="keptAnyway">The first entry that this node keeps when nobody holds anything.</param>
     public long Enforce(long keptAnyway)
     {
-        var (term, space, first) = (leadingTerm(), options.DiskSpace?.Invoke(), keptAnyway);
+        var (space, first) = (options.DiskSpace?.Invoke(), keptAnyway);
         var isSendingToVoter = peers.Others.Any(static voter => voter.Snapshots?.Progress is not null);
         var trends = new Dictionary<PeerMember, Trend>();
         var tooSlow = new List<string>();
@@ -48,18 +46,14 @@ internal sealed partial class Retention(
                 continue;
             }
 
-            if (term is null)
+            if (peer.Supply is not { } stream)
             {
-                // The transfer ends with its term, and can resume if this node is elected again.
+                // The transfer ends with its stream, and can resume if this node leads or feeds the member again.
                 sender.Yields = false;
                 continue;
             }
 
-            var (votes, match, sent) = (
-                peers.Voters.Contains(peer),
-                peer.MatchIndex(term.Value),
-                sender.IndexIn(term.Value)
-            );
+            var (votes, match, sent) = (peers.Voters.Contains(peer), stream.Match, sender.IndexIn(stream.Term));
             sender.Yields = isSendingToVoter && !votes;
             var isTooSlow = options.Measures.TooSlowMembers.Contains(peer.Member.Id) && match + 1 < keptAnyway;
             var needed = Math.Max(match, sent) + 1;

@@ -105,15 +105,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             (folder, why) => Log.CopyLeft(logger, folder, why)
         );
         var receiver = _receiver = CreateSnapshotReceiver(options, storage, stop, logger);
-        var retention = new Retention(
-            log,
-            core.Peers,
-            snapshots,
-            () => raft.IsLeading ? votes.Term : null,
-            options,
-            time,
-            logger
-        );
+        var retention = new Retention(log, core.Peers, snapshots, options, time, logger);
         _compactor = new LogCompactor(
             rows,
             log,
@@ -133,7 +125,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                 log,
                 snapshots,
                 snapshotRate,
-                () => votes.Term,
+                () => core.Peers.Find(member.Id)?.Supply?.Term,
                 failed => core.LeadershipChanges.FailAsync(failed, stopOnStoreFailure),
                 stopOnStoreFailure,
                 options.Measures,

@@ -348,11 +348,13 @@ internal sealed partial class PeerServer(
             case (PeerChannel.Votes, FrameKind.Vote):
                 return Frame.VoteReply(await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token));
 
-            case (PeerChannel.Questions, FrameKind.Confirm):
+            case (PeerChannel.Questions, FrameKind.Confirm or FrameKind.RelayConfirm):
                 // A follower requests a read index. The default, index 0, tells it that this node can't confirm its
                 // leadership. The reply also carries this node's wall clock and the cluster time, by which the follower
                 // checks its own clock.
-                var readIndex = await handler.ReadIndexAsync(token) ?? default;
+                var isRelayed = frame.Kind == FrameKind.RelayConfirm;
+                var readIndex =
+                    await (isRelayed ? handler.RelayReadIndexAsync(token) : handler.ReadIndexAsync(token)) ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply,
                     readIndex.Index,
@@ -367,6 +369,9 @@ internal sealed partial class PeerServer(
                 var rejection = await handler.TakeOverAsync(SpanReader.OfUntrusted(frame.Body.Span).I64(), token);
                 // An empty text means that this node campaigns, as the leader has ordered.
                 return Frame.Text(FrameKind.TakeOverReply, rejection ?? "");
+
+            case (PeerChannel.Orders, FrameKind.Feed):
+                return FeedOrder.Reply(handler.Feed(caller, FeedOrder.Read(frame.Body)));
 
             case (PeerChannel.Proposals, FrameKind.Propose):
                 return ForwardingFrames.ProposeReply(

@@ -53,6 +53,13 @@ internal sealed class PeerService(
 
     ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(CancellationToken token) => core.ReadIndexAsync(token);
 
+    async ValueTask<ReadIndexReply?> IPeerHandler.RelayReadIndexAsync(CancellationToken token) =>
+        core.KnownLeader.Leader is { } leader && await core.ReadIndex.AskAsync(leader, token) is { } index
+            ? new ReadIndexReply(index, LastIndex: index)
+            : null;
+
+    string[] IPeerHandler.Feed(string leader, FeedOrder order) => core.Feeder.Follow(leader, order);
+
     ValueTask<DiskReply> IPeerHandler.CompareDiskAsync(string member, DiskQuery query, CancellationToken token) =>
         core.DiskWatch.RespondAsync(member, query, token);
 

@@ -9,6 +9,8 @@ namespace RaftCluster.Node.Consensus.Hosting;
 // timeout (Contact), and adds to the response how far this node has recovered from a lost disk (Rebuild).
 internal sealed partial class RaftCore
 {
+    private bool IsReplica => Peers.Local is { } self && Peers.Replicas.Contains(self);
+
     /// <summary>
     /// Handles a leader's entries or heartbeat. A node that has lost its disk may have been in a later term than it
     /// knows (<see cref="RecoveryStage.TermUnknown"/>), so its response must not count toward a majority. With
@@ -22,6 +24,11 @@ internal sealed partial class RaftCore
         CancellationToken token
     )
     {
+        if (request.OnBehalfOf is not null && !IsReplica)
+        {
+            throw new InvalidDataException("only a read replica takes entries from a feeder");
+        }
+
         while (true)
         {
             // Read the stage first, so that the request is checked against the term that the recovery has learned.
@@ -53,7 +60,8 @@ internal sealed partial class RaftCore
     /// </summary>
     public void OnReceivingAppend(string leader, long term)
     {
-        if (term == _storage.Votes.Term)
+        // On a read replica the sender may be a feeder, which only the end of the request tells.
+        if (term == _storage.Votes.Term && (!IsReplica || leader == Contact.LastLeader))
         {
             Contact.BeginRequest();
             Contact.EndRequest(leader);
@@ -61,25 +69,31 @@ internal sealed partial class RaftCore
     }
 
     private async ValueTask<Result<ReplicationStatus>> ReceiveAppendAsync(
-        string leader,
+        string sender,
         AppendRequest request,
         LogEntry[] entries,
         CancellationToken token
     )
     {
-        // A deposed leader's request must not count as leader contact while it waits to be rejected.
+        // A deposed leader's request must not count as leader contact while it waits to be rejected, and a
+        // feeder's never does.
         var isCurrent = request.Term >= _storage.Votes.Term;
+        var isContact = isCurrent && request.OnBehalfOf is null;
         var isAccepted = false;
-        if (isCurrent)
+        if (isContact)
         {
             Contact.BeginRequest();
+        }
+
+        if (isCurrent)
+        {
             ConfigurationWatch.RecordLeaderCommit(request.Committed);
         }
 
         try
         {
             var result = await Raft.OnAppendAsync(
-                leader,
+                request.OnBehalfOf ?? sender,
                 request.Term,
                 entries,
                 request.PreviousIndex,
@@ -95,17 +109,21 @@ internal sealed partial class RaftCore
         }
         finally
         {
-            if (isCurrent)
+            if (isContact)
             {
-                Contact.EndRequest(isAccepted ? leader : null);
+                Contact.EndRequest(isAccepted ? sender : null);
+            }
+            else if (isAccepted)
+            {
+                _feederIndex.OnFedBy(sender);
             }
 
             if (isAccepted)
             {
                 // Compare the state hash with the leader's. The watermark records the term and the commit index that
                 // the leader had: if it ever returns with less, its folder was rolled back.
-                StateComparison.CheckLeaderState(leader, request.State);
-                Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
+                StateComparison.CheckLeaderState(sender, request.State);
+                Peers.Find(sender)?.Watermark.Raise(request.Term, request.Committed);
             }
         }
     }

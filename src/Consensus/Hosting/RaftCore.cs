@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus.CatchUp;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Elections;
+using RaftCluster.Node.Consensus.Feeding;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Reads;
@@ -20,6 +21,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
     private readonly ICoreStorage _storage;
+    private readonly FeederReadIndex _feederIndex;
 
     // Keeps the connections that an election needs open.
     private readonly PeerLinkWarmer _linkWarmer;
@@ -106,10 +108,23 @@ internal sealed partial class RaftCore : IAsyncDisposable
                     options,
                     ended
                 )
+                {
+                    OnLearnerHeartbeat = new FeederDirector(
+                        term,
+                        log,
+                        configurations,
+                        peers,
+                        options,
+                        time,
+                        logger
+                    ).OnHeartbeatDue,
+                }
         );
+        Feeder = new Feeder(log, votes, progress, peers, options, time);
+        _feederIndex = new FeederReadIndex(peers, options, time);
         LeaderIndex = new LeaderReadIndex(raft, replicator, progress);
         var followerIndex = new FollowerReadIndex(peers, knownLeader.Watch.Replacement);
-        ReadIndex = new ClusterReadIndex(options, knownLeader, LeaderIndex, followerIndex, time);
+        ReadIndex = new ClusterReadIndex(options, knownLeader, LeaderIndex, followerIndex, _feederIndex, time);
         Versions = new StateVersionGate(
             options,
             log,
@@ -280,6 +295,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Replicates the log while this node leads.</summary>
     public Replicator Replicator { get; }
 
+    public Feeder Feeder { get; }
+
     public LeaderReadIndex LeaderIndex { get; }
 
     public ClusterReadIndex ReadIndex { get; }
@@ -424,6 +441,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Committed?.Invoke();
             KnownLeader.Watch.Refresh();
             Replicator.Current?.Send();
+            Feeder.OnCommit();
             ConfigurationWatch.CheckForRemoval(Progress.Committed);
         });
         Raft.LeaderChanged += (_, leader) =>

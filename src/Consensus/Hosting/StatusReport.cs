@@ -200,6 +200,7 @@ internal sealed class StatusReport(
             status = new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress)
             {
                 DiskSpace = peer.DiskSpace,
+                FedBy = peer.StreamIn(term)?.FedBy,
             };
         }
 

@@ -7,13 +7,12 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Replicates a leader's log to one member, during one term. Its <see cref="AppendWindow"/> decides which request is
+/// Replicates this node's log to one member, during one term. Its <see cref="AppendWindow"/> decides which request is
 /// next; this class reads the entries, sends the request, and passes the reply on. It has no task of its own: whichever
 /// thread appends an entry or receives a reply calls <see cref="Send"/>.
 /// </summary>
 internal sealed class AppendStream
 {
-    private readonly Leadership _leader;
     private readonly IRaftLog _log;
     private readonly IPeerLink _link;
 
@@ -27,15 +26,39 @@ internal sealed class AppendStream
     // Whether a thread is in SendAll. There is only one, so that requests reach the link in their order.
     private bool _isSending;
 
-    public AppendStream(Leadership leader, PeerMember peer, IRaftLog log, AppendWindow window)
+    public AppendStream(IAppendSource source, PeerMember peer, IRaftLog log, AppendWindow window)
     {
-        (_leader, Peer, _log, _window, _link) = (leader, peer, log, window, peer.Link!);
+        (Source, Peer, _log, _window, _link) = (source, peer, log, window, peer.Link!);
         _alarm = new Alarm(Send);
     }
 
+    public IAppendSource Source { get; }
+
     public PeerMember Peer { get; }
 
-    public long Term => _leader.Term;
+    /// <inheritdoc cref="MemberStatus.FedBy"/>
+    public string? FedBy { get; set; }
+
+    /// <inheritdoc cref="LeaderView.OnlyPolls"/>
+    public bool OnlyPolls { get; set; }
+
+    /// <summary>Whether the member feeds read replicas, and so must learn of each commit at once.</summary>
+    public bool IsToFeeder { get; set; }
+
+    /// <summary>Whether the member depends on this stream for its entries and snapshots.</summary>
+    public bool IsSupplying => !OnlyPolls && !Source.HasEnded;
+
+    /// <summary>Whether the member has replied, and has not been down since.</summary>
+    public bool Responds => Locked(static window => window.Responds == true);
+
+    /// <summary>
+    /// Whether the member is getting what it lacks, however slowly. A request fails when its bytes stop arriving.
+    /// </summary>
+    public bool IsAdvancing =>
+        Locked(static window => window.Responds != false)
+        && (!Locked(static window => window.AwaitsSnapshot) || Peer.Snapshots?.IsRunning == true);
+
+    public long Term => Source.Term;
 
     /// <inheritdoc cref="AppendWindow.Match"/>
     public long Match => Locked(static window => window.Match);
@@ -114,7 +137,7 @@ internal sealed class AppendStream
             // Check the leadership only after reading, because a newer leader may have replaced the entries, and those
             // must not be sent under the old term. If they were compacted meanwhile, the next plan sees that.
             var wereCompacted = previousTerm is null || (entries.Count == 0 && plan.Last > plan.Previous);
-            if (_leader.HasEnded || wereCompacted)
+            if (Source.HasEnded || wereCompacted)
             {
                 continue;
             }
@@ -133,9 +156,12 @@ internal sealed class AppendStream
                 append.Previous,
                 previousTerm!.Value,
                 append.Committed,
-                _leader.State,
+                Source.State,
                 entries
-            );
+            )
+            {
+                OnBehalfOf = Source.OnBehalfOf,
+            };
             BackgroundTasks.Forget("replication", OnFailure.EndNode, ExchangeAsync(append, request));
         }
     }
@@ -166,20 +192,24 @@ internal sealed class AppendStream
             }
 
             _isSending = false;
-            if (_leader.HasEnded || _leader.IsStalled || Peer.IsClosed)
+            if (Source.HasEnded || Source.IsStalled || Peer.IsClosed)
             {
                 return null;
             }
 
             var view = new LeaderView(
                 _log.FirstIndex,
-                _leader.LastIndexFor(Peer),
-                _leader.Committed,
-                _leader.NewestRead,
+                Source.LastIndexFor(Peer),
+                Source.Committed,
+                Source.NewestRead,
                 _link.PacingOf(PeerChannel.Entries),
                 _link.SupportsStreaming,
                 Stopwatch.GetElapsedTime(0)
-            );
+            )
+            {
+                OnlyPolls = OnlyPolls,
+            };
+            _window.Want(read: 0, IsToFeeder ? view.Committed : 0);
             var plan = _window.Plan(view, out var retryIn);
             _alarm.Set(retryIn);
             _isSending = plan is not null;
@@ -195,7 +225,7 @@ internal sealed class AppendStream
         {
             // Never continue on the thread that is in SendAll. The reply may resume a reader's code here, and nothing
             // could be sent while that runs.
-            reply = await Peer.AppendAsync(request, append.IsBypass, _leader.Ended)
+            reply = await Peer.AppendAsync(request, append.IsBypass, Source.Ended)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
         catch (Exception lost)
@@ -224,7 +254,7 @@ internal sealed class AppendStream
             match = _window.Match;
         }
 
-        if (needsSnapshot)
+        if (needsSnapshot && IsSupplying)
         {
             Peer.Snapshots?.StartIfIdle(Term);
         }
@@ -237,11 +267,11 @@ internal sealed class AppendStream
 
         if (match > matchBefore)
         {
-            _leader.TryCommit();
+            Source.TryCommit();
             Peer.OnMatched();
         }
 
         Send();
-        _leader.CompleteReads();
+        Source.CompleteReads();
     }
 }

@@ -20,7 +20,11 @@ internal readonly record struct LeaderView(
     TimeSpan RoundTrip,
     bool CanBypass,
     TimeSpan Now
-);
+)
+{
+    /// <summary>Whether the member is a read replica that the leader does not feed itself.</summary>
+    public bool OnlyPolls { get; init; }
+}
 
 /// <summary>
 /// One request to a member. As a plan, <c>Last</c> and <c>Bytes</c> are upper limits. The sender reads the entries,
@@ -48,7 +52,11 @@ internal readonly record struct Append(
     long Read,
     int Epoch,
     bool IsBypass
-);
+)
+{
+    /// <summary>Whether it is a bypassing heartbeat that asks how far a feeder has brought the member.</summary>
+    public bool IsPoll { get; init; }
+}
 
 /// <summary>
 /// Decides what a leader sends to one member in one term, and what the replies prove. It has no clock, tasks, locks or
@@ -96,7 +104,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 
     // A snapshot may take the member far beyond the leader's first entry. So when a member that needed one accepts a
     // probe, _skipTo gets the last index of its log, and the next plan probes there. It is 0 otherwise.
-    private bool _awaitsSnapshot;
     private long _skipTo;
 
     // IsDown at the last heartbeat.
@@ -132,6 +139,12 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     /// <summary>Whether the member does not respond, or its responses do not count.</summary>
     public bool IsDown { get; private set; }
 
+    /// <summary>Whether the member responds, even if that does not count; null until that is known.</summary>
+    public bool? Responds { get; private set; }
+
+    /// <summary>Whether only a snapshot can help the member.</summary>
+    public bool AwaitsSnapshot { get; private set; }
+
     /// <summary>Whether a request would be sent at once, and probably be accepted.</summary>
     public bool IsIdle => _requests == 0 && !_isProbing && !IsDown;
 
@@ -161,6 +174,13 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     public Append? Plan(in LeaderView view, out TimeSpan? retryIn)
     {
         retryIn = null;
+        if (view.OnlyPolls)
+        {
+            // Every log matches at index 0.
+            var poll = new Append(0, 0, Bytes: 0, view.Committed, view.Read, _epoch, IsBypass: true) { IsPoll = true };
+            return (_isHeartbeatDue || Responds is null) && _bypasses == 0 ? poll : null;
+        }
+
         if (_next < view.First)
         {
             // The entries that the member lacks were compacted. It may have got them in a snapshot.
@@ -259,6 +279,13 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 #endif
         ConfirmedRead = counts ? Math.Max(ConfirmedRead, append.Read) : ConfirmedRead;
         Match = counts ? Match : 0;
+        if (append.IsPoll && append.Epoch == _epoch)
+        {
+            // A read replica has only committed entries, so all of its log matches.
+            var end = Math.Min(reply.LastIndex, append.Committed);
+            (Match, IsDown, Responds, AwaitsSnapshot) = (counts ? end : 0, !counts, true, false);
+            ProbeFrom(end + 1);
+        }
 
         // The reply to a bypassing heartbeat, or to a request of an old epoch, says nothing about where to continue.
         if (append.IsBypass || append.Epoch != _epoch)
@@ -266,13 +293,13 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return false;
         }
 
-        IsDown = !counts;
+        (IsDown, Responds) = (!counts, true);
         _isProbeEmpty = false;
         if ((HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
         {
             // Accepted: the member's log matches up to the request's last entry, so stream from here.
             (_isProbing, _stepBack) = (false, 1);
-            (_skipTo, _awaitsSnapshot) = (_awaitsSnapshot ? reply.LastIndex : 0, false);
+            (_skipTo, AwaitsSnapshot) = (AwaitsSnapshot ? reply.LastIndex : 0, false);
             Match = counts ? Math.Max(Match, append.Last) : 0;
             KnownCommit = Math.Max(KnownCommit, Math.Min(append.Committed, append.Last));
 #if CHAOS
@@ -295,8 +322,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 #if CHAOS
             Match = counts && Mutant.Is(Mutant.CountSnapshot) ? long.MaxValue / 2 : Match;
 #endif
-            _awaitsSnapshot = reply.Term <= term;
-            return _awaitsSnapshot;
+            AwaitsSnapshot = reply.Term <= term;
+            return AwaitsSnapshot;
         }
 
         // Step back, at least to the end of the member's log, and at most to the start of the leader's.
@@ -318,6 +345,11 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 
 #endif
         Release(append);
+        if (append.IsPoll && append.Epoch == _epoch)
+        {
+            (IsDown, Responds) = (true, false);
+        }
+
         if (append.IsBypass || append.Epoch != _epoch)
         {
             return;
@@ -327,6 +359,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         // down, and the next one waits for a heartbeat.
         _isPaused = _isProbeEmpty;
         IsDown |= isTimeout || _isProbeEmpty;
+        Responds = IsDown ? false : Responds;
         _isProbeEmpty = true;
 #if CHAOS
         Match = Mutant.Is(Mutant.CountSnapshot) ? 0 : Match;

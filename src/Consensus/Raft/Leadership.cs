@@ -27,7 +27,7 @@ internal sealed class Leadership(
     PeerTable peers,
     ConsensusOptions options,
     CancellationToken ended
-)
+) : IAppendSource
 {
     /// <summary>
     /// A read first asks only the nearest voters that make a majority, and all voters after this time. So a voter that
@@ -55,6 +55,11 @@ internal sealed class Leadership(
     private long _syncingSince;
 
     public long Term => term;
+
+    public string? OnBehalfOf => null;
+
+    /// <summary>Called in each heartbeat interval while there are members without a vote.</summary>
+    public Action? OnLearnerHeartbeat { get; init; }
 
     public CancellationToken Ended => ended;
 
@@ -116,7 +121,18 @@ internal sealed class Leadership(
                 var last = LastIndexFor(peer);
                 var next = last > progress.Committed ? last : last + 1;
                 var window = new AppendWindow(term, next, options.MaximumChunkBytes);
-                streams.Add(peer.Stream = new AppendStream(this, peer, log, window));
+                streams.Add(
+                    peer.Stream = new AppendStream(this, peer, log, window)
+                    {
+                        OnlyPolls = peers.Replicas.Contains(peer),
+                    }
+                );
+            }
+
+            // A replica that was removed learns of that from the leader.
+            foreach (var stream in streams.Where(stream => !peers.Replicas.Contains(stream.Peer)))
+            {
+                stream.OnlyPolls = false;
             }
 
             _streams = [.. streams];
@@ -236,6 +252,7 @@ internal sealed class Leadership(
         do
         {
             await Task.Delay(options.HeartbeatInterval, ended).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            OnLearnerHeartbeat?.Invoke();
             foreach (var stream in Learners)
             {
                 stream.OnHeartbeatDue();

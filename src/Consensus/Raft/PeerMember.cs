@@ -100,6 +100,15 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         set => _stream = value;
     }
 
+    /// <summary>The stream by which this node feeds it on a leader's order; null for none.</summary>
+    public AppendStream? Feed { get; set; }
+
+    /// <summary>The stream on which it depends now, as this node leads or feeds it; null for none.</summary>
+    public AppendStream? Supply =>
+        _stream is { IsSupplying: true } led ? led
+        : Feed is { IsSupplying: true } fed ? fed
+        : null;
+
     /// <summary>Its stream in a leader's term; null for none.</summary>
     public AppendStream? StreamIn(long term) => _stream is { } stream && stream.Term == term ? stream : null;
 

@@ -31,6 +31,9 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// <summary>Their names.</summary>
     public string[] VoterNames => _peers.VoterNames;
 
+    /// <summary>The read replicas.</summary>
+    public ImmutableArray<PeerMember> Replicas => _peers.Replicas;
+
     /// <summary>This node; null when it is no member.</summary>
     public PeerMember? Local => _peers.Local;
 
@@ -107,14 +110,21 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     {
         var all = configuration
             .Members.Select(member =>
-                (member.IsVoter, Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member.Member))
+                (
+                    member.IsVoter,
+                    member.IsReplica,
+                    Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member.Member)
+                )
             )
             .ToArray();
         return new Peers(
             [.. all.Select(member => member.Peer)],
             [.. all.Where(member => member.IsVoter).Select(member => member.Peer)],
             all.Select(member => member.Peer).FirstOrDefault(peer => !peer.IsRemote)
-        );
+        )
+        {
+            Replicas = [.. all.Where(member => member.IsReplica).Select(member => member.Peer)],
+        };
     }
 
     /// <summary>Installs a table that <see cref="BuildFor"/> built.</summary>
@@ -143,6 +153,8 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     {
         /// <summary>The voters other than this node. Cached, because each response reads it.</summary>
         public ImmutableArray<PeerMember> Others { get; } = [.. Voters.Where(voter => voter.IsRemote)];
+
+        public ImmutableArray<PeerMember> Replicas { get; init; } = [];
 
         /// <summary>The names of the voters.</summary>
         public string[] VoterNames { get; } = [.. Voters.Select(voter => voter.Member.Id)];

@@ -10,9 +10,16 @@ internal sealed class ClusterReadIndex(
     KnownLeader knownLeader,
     LeaderReadIndex leaderIndex,
     FollowerReadIndex followerIndex,
+    FeederReadIndex feederIndex,
     TimeProvider time
 )
 {
+    /// <summary>Makes one attempt at the leader itself; null if it does not lead, or did not respond.</summary>
+    public Task<long?> AskAsync(Member leader, CancellationToken cancellation) =>
+        leader.Id == options.Self.Id
+            ? leaderIndex.GetAsync(cancellation)
+            : followerIndex.GetAsync(leader, cancellation);
+
     /// <summary>
     /// Waits for a leader, and gets its commit index once a majority has confirmed that it still leads.
     /// </summary>
@@ -25,10 +32,7 @@ internal sealed class ClusterReadIndex(
             {
                 var leader = await knownLeader.Watch.WaitAsync(cancellation);
                 var startedAt = time.GetTimestamp();
-                var index =
-                    leader.Id == options.Self.Id
-                        ? await leaderIndex.GetAsync(cancellation)
-                        : await followerIndex.GetAsync(leader, cancellation);
+                var index = await feederIndex.GetAsync(cancellation) ?? await AskAsync(leader, cancellation);
                 if (index is { } proven)
                 {
                     return new ReadIndex(proven, startedAt);

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <param name="link">The connection to it.</param>
 /// <param name="cache">Makes the copies, and shares them between transfers.</param>
 /// <param name="rate">Limits the bytes that are sent per second.</param>
-/// <param name="currentTerm">Returns this node's term. A transfer ends when that changes.</param>
+/// <param name="currentTerm">The term in which this node supplies the follower. A change ends the transfer.</param>
 /// <param name="fail">Ends the node because its own rows can't be read.</param>
 /// <param name="stop">Ends the process, with an exit code and a reason.</param>
 /// <param name="measures">The metrics.</param>
@@ -25,7 +25,7 @@ internal sealed partial class SnapshotSender(
     IRaftLog log,
     SnapshotCache cache,
     TokenBucket rate,
-    Func<long> currentTerm,
+    Func<long?> currentTerm,
     Func<StorageException, Task> fail,
     Action<int, string> stop,
     ConsensusMeasures measures,
@@ -70,6 +70,9 @@ internal sealed partial class SnapshotSender(
     /// The copy of a running or interrupted transfer. The next one reuses it, so that the follower keeps what it has.
     /// </summary>
     public CachedSnapshot? Copy { get; private set; }
+
+    /// <summary>Whether it is making a copy or sending one.</summary>
+    public bool IsRunning => Volatile.Read(ref _isRunning) != 0;
 
     /// <summary>Whether it sends only with the rate that the other transfers leave unused.</summary>
     public bool Yields { get; set; }
@@ -352,10 +355,9 @@ internal sealed partial class SnapshotSender(
 
     private async Task<SnapshotReply> CallAsync(byte[] frame, long term, TimeSpan limit, CancellationToken token)
     {
-        // A node leads for one term only.
         if (currentTerm() != term)
         {
-            throw new SnapshotRejectedException("this node leads no more");
+            throw new SnapshotRejectedException("this node no longer leads or feeds it");
         }
 
         var reply = await link.SendSnapshotAsync(frame, limit, token);

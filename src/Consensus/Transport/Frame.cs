@@ -44,6 +44,11 @@ internal enum FrameKind : byte
     CompareDisk = 21,
     CompareDiskReply = 22,
 
+    // A leader tells a member which read replicas to feed, and those ask that member for read indexes.
+    Feed = 23,
+    FeedReply = 24,
+    RelayConfirm = 25,
+
     // Requests between the replicas of tables without a leader.
     Copies = 30,
     CopiesReply = 31,
@@ -206,7 +211,7 @@ internal static partial class Frame
             length += EntryHeadLength + append.Entries[at].Payload.Length;
         }
 
-        return length;
+        return append.OnBehalfOf is { } leader ? length + 1 + Encoding.UTF8.GetByteCount(leader) : length;
     }
 
     /// <summary>Writes the frame for a request with entries.</summary>
@@ -226,6 +231,11 @@ internal static partial class Frame
             body.I64(entry.Term);
             body.U8((byte)entry.Kind);
             body.LongBytes(entry.Payload.Span);
+        }
+
+        if (append.OnBehalfOf is { } leader)
+        {
+            body.ShortText(leader);
         }
     }
 
@@ -254,7 +264,8 @@ internal static partial class Frame
             entries[at] = new LogEntry(previousIndex + 1 + at, entryTerm, kind, reader.LongSliceOf(body));
         }
 
-        return (new AppendRequest(term, previousIndex, previousTerm, committed, state, entries), entries);
+        var request = new AppendRequest(term, previousIndex, previousTerm, committed, state, entries);
+        return (request with { OnBehalfOf = reader.Remaining > 0 ? reader.ShortText() : null }, entries);
     }
 
     /// <summary>Builds the frame that starts a snapshot: the sender's term, then the manifest.</summary>

@@ -38,6 +38,12 @@ internal interface IPeerHandler
     /// <summary>Confirms this node's leadership with a round to the majority; null when it can't.</summary>
     ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token);
 
+    /// <summary>Gets a read index from the leader, for a read replica; null when it can't.</summary>
+    ValueTask<ReadIndexReply?> RelayReadIndexAsync(CancellationToken token);
+
+    /// <summary>Follows a leader's order, and returns the replicas that are getting what they lack.</summary>
+    string[] Feed(string leader, FeedOrder order);
+
     /// <summary>Records a member's report on its disk, and tells how this node's disk does.</summary>
     ValueTask<DiskReply> CompareDiskAsync(string member, DiskQuery query, CancellationToken token);
 

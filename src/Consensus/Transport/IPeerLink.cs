@@ -60,6 +60,16 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token);
 
+    /// <summary>Asks a feeder to get a read index from the leader; null if it can't.</summary>
+    /// <exception cref="PeerUnavailableException">There was no response.</exception>
+    ValueTask<ReadIndexReply?> RelayConfirmAsync(CancellationToken token) =>
+        throw new PeerUnavailableException("it feeds no read replicas");
+
+    /// <summary>Sends a feeder its order, and returns the replicas that are getting what they lack.</summary>
+    /// <exception cref="PeerUnavailableException">There was no response.</exception>
+    ValueTask<string[]> FeedAsync(FeedOrder order, CancellationToken token) =>
+        throw new PeerUnavailableException("it feeds no read replicas");
+
     /// <summary>Reports on this node's disk, and asks about the other's.</summary>
     /// <exception cref="PeerUnavailableException">There was no response, or the node is too old for one.</exception>
     ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
@@ -131,6 +141,9 @@ internal readonly record struct AppendRequest(
     IReadOnlyList<LogEntry> Entries
 )
 {
+    /// <summary>The leader whose order a feeder follows; null if the sender leads.</summary>
+    public string? OnBehalfOf { get; init; }
+
     /// <summary>Whether a request of the same leader begins where this one ends.</summary>
     public bool IsContinuedBy(in AppendRequest next) =>
         next.Term == Term

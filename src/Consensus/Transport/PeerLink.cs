@@ -23,7 +23,7 @@ internal sealed class PeerLink : IPeerLink
     private readonly PeerConnection _heartbeats;
     private readonly PeerConnection _votes;
 
-    // _queries requests read indexes from a leader, and _orders carries a leader's order to take over.
+    // _queries requests read indexes from a leader, and _orders carries a leader's orders to take over or feed.
     private readonly PeerConnection _queries;
     private readonly PeerConnection _snapshots;
     private readonly PeerConnection _orders;
@@ -174,11 +174,20 @@ internal sealed class PeerLink : IPeerLink
     /// <summary>
     /// Requests a read index from the leader. Returns null if the other node does not lead, or can't confirm that now.
     /// </summary>
-    public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
+    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) => AskIndexAsync(FrameKind.Confirm, token);
+
+    public ValueTask<ReadIndexReply?> RelayConfirmAsync(CancellationToken token) =>
+        AskIndexAsync(FrameKind.RelayConfirm, token);
+
+    // Read replicas need a state version whose nodes all know this frame.
+    public ValueTask<string[]> FeedAsync(FeedOrder order, CancellationToken token) =>
+        _orders.CallAsync(order.ToFrame(), FrameKind.FeedReply, FeedOrder.ReadNames, _callTimeout, token);
+
+    private async ValueTask<ReadIndexReply?> AskIndexAsync(FrameKind kind, CancellationToken token)
     {
         var requestedAt = _clocks.Timestamp;
         var (readIndex, clock, time) = await _queries.CallAsync(
-            Frame.Numbers(FrameKind.Confirm),
+            Frame.Numbers(kind),
             FrameKind.ConfirmReply,
             ReadConfirmReply,
             _callTimeout,

@@ -235,6 +235,7 @@ internal static class ApiTour
                         member with
                         {
                             Configured = member.Configured with { AssignedPriority = 200 },
+                            FedBy = "n1",
                         }
                     ),
                 ],

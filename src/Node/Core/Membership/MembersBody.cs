@@ -66,7 +66,8 @@ internal sealed record MemberBody(
         bool? PriorityAssigned = null,
     [Described("Present for a read replica: a learner that never votes, and is removed when it stops.")]
         bool? Replica = null,
-    [Described("Its node's option --zone; absent until the cluster has a read replica.")] string? NodeZone = null
+    [Described("Its node's option --zone; absent until the cluster has a read replica.")] string? NodeZone = null,
+    [Described("The member from which a read replica gets the log and snapshots.")] string? FedBy = null
 )
 {
     /// <summary>Describes a member as the leader sees it. <c>lastIndex</c> is the end of the leader's log.</summary>
@@ -83,7 +84,8 @@ internal sealed record MemberBody(
             Priority: status.Configured.Priority,
             PriorityAssigned: status.Configured.AssignedPriority is null ? null : true,
             Replica: status.Configured.IsReplica ? true : null,
-            NodeZone: status.Configured.Zone
+            NodeZone: status.Configured.Zone,
+            FedBy: status.FedBy
         );
 
     /// <summary>Converts it to a member.</summary>

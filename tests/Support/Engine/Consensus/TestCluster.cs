@@ -172,15 +172,21 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Makes a new node a member, and starts it with nothing but what it is told when it joins.</summary>
-    public async Task JoinAsync(
+    public Task JoinAsync(
         string id,
         Promotion promotion,
         CancellationToken cancellation,
         Func<ConsensusOptions, ConsensusOptions>? with = null
+    ) => JoinAsync(new MemberChange.Add(NewMember(id), promotion), cancellation, with);
+
+    public async Task JoinAsync(
+        MemberChange.Add add,
+        CancellationToken cancellation,
+        Func<ConsensusOptions, ConsensusOptions>? with = null
     )
     {
-        var member = NewMember(id);
-        var joined = await ChangeAsync(new MemberChange.Add(member, promotion), cancellation);
+        var (member, id) = (add.Member, add.Member.Id);
+        var joined = await ChangeAsync(add, cancellation);
         Members = Members.RemoveAll(other => other.Id == id).Add(member);
         NodeStorage.Join(FolderOf(id), joined);
         await StartAsync(id, with: with);

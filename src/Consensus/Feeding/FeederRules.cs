@@ -1,0 +1,160 @@
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Consensus.Feeding;
+
+/// <summary>What a leader knows of a follower or a read replica at one moment.</summary>
+/// <param name="Match">The end of its log; 0 if that is unknown, or before the start of the leader's.</param>
+internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Match)
+{
+    /// <summary>Whether it responds to the leader.</summary>
+    public bool Responds { get; init; } = true;
+
+    /// <summary>Whether it gets what it lacks, has a sound disk, and can connect to the leader.</summary>
+    public bool IsHealthy { get; init; } = true;
+
+    /// <summary>Whether its link to the leader is short.</summary>
+    public bool IsNear { get; init; } = true;
+
+    /// <summary>Whether the leader is sending it a snapshot.</summary>
+    public bool GetsSnapshot { get; init; }
+}
+
+/// <summary>
+/// Decides who feeds each read replica during one term. It has no clock, tasks, locks or sockets. A feeder is always
+/// fed by the leader itself, so there are no cycles, and an entry makes at most two hops.
+/// </summary>
+/// <param name="timeout">How long a replica may be without progress before it loses its feeder.</param>
+internal sealed class FeederRules(string leader, TimeSpan timeout)
+{
+    // A feeder that has failed a replica is tried again ever more rarely, because each try may stall that replica.
+    private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _maxPause = TimeSpan.FromMinutes(10);
+
+    private readonly Dictionary<string, Assignment> _replicas = [];
+    private Dictionary<string, FeedView> _members = [];
+
+    public static TimeSpan TimeoutOf(ConsensusOptions options) => options.ElectionTimeout * 2;
+
+    /// <summary>The member that feeds a replica, which may be the leader; null until the replica responds.</summary>
+    public string? FeederOf(string replica) => _replicas.GetValueOrDefault(replica)?.Feeder;
+
+    /// <summary>The replicas that a member is to feed now. Others wait until its log has made them members.</summary>
+    public string[] OrderFor(string feeder) =>
+        [.. _replicas.Where(each => each.Value.Feeder == feeder && !Waits(each.Value)).Select(each => each.Key)];
+
+    /// <summary>Records a feeder's report of the replicas that are getting what they lack.</summary>
+    public void OnReport(string feeder, IEnumerable<string> advancing, TimeSpan now)
+    {
+        foreach (var replica in advancing.Where(replica => FeederOf(replica) == feeder))
+        {
+            _replicas[replica].AdvancedAt = now;
+        }
+    }
+
+    /// <param name="members">The followers and the replicas.</param>
+    /// <param name="configuration">The index of the entry that lists them.</param>
+    public void Update(IReadOnlyList<FeedView> members, long configuration, TimeSpan now)
+    {
+        _members = members.ToDictionary(member => member.Id);
+        foreach (var gone in _replicas.Keys.Where(id => _members.GetValueOrDefault(id) is not { IsReplica: true }))
+        {
+            _replicas.Remove(gone);
+        }
+
+        // The replica that has most goes first, so that it becomes the one that feeds its zone.
+        foreach (var replica in members.Where(member => member.IsReplica).OrderByDescending(member => member.Match))
+        {
+            if (!_replicas.TryGetValue(replica.Id, out var assignment))
+            {
+                _replicas[replica.Id] = assignment = new Assignment(configuration);
+            }
+
+            if (assignment.Feeder is { } feeder && feeder != leader && !Keeps(replica, assignment, feeder, now))
+            {
+                assignment.Feeder = null;
+            }
+
+            if (Choose(replica, assignment, now) is { } chosen && chosen != assignment.Feeder)
+            {
+                (assignment.Feeder, assignment.AdvancedAt, assignment.SuitedAt) = (chosen, now, now);
+            }
+        }
+    }
+
+    private bool Keeps(FeedView replica, Assignment assignment, string id, TimeSpan now)
+    {
+        if (!_members.TryGetValue(id, out var feeder) || !MayFeed(feeder, replica))
+        {
+            return false;
+        }
+
+        // A replica that serves reads leaves a dead feeder at once. One that gets a snapshot would lose it.
+        if (!feeder.Responds && replica is { Responds: true, Match: > 0 })
+        {
+            return false;
+        }
+
+        // A silent replica is not its feeder's fault.
+        assignment.SuitedAt = !replica.Responds || Suits(feeder, replica) ? now : assignment.SuitedAt;
+        assignment.AdvancedAt = !replica.Responds || Waits(assignment) ? now : assignment.AdvancedAt;
+        if (now - assignment.AdvancedAt > timeout)
+        {
+            var failures = assignment.Failures.GetValueOrDefault(id).Count;
+            assignment.Failures[id] = (failures + 1, now + Backoff.Of(failures, _firstPause, _maxPause));
+            return false;
+        }
+
+        return now - assignment.SuitedAt <= timeout;
+    }
+
+    private string? Choose(FeedView replica, Assignment assignment, TimeSpan now)
+    {
+        var current = assignment.Feeder;
+        if (replica.GetsSnapshot || (current is null && !replica.Responds))
+        {
+            return current;
+        }
+
+        // Without a zone, a replica is taken to be near the leader. Of two replicas that feed, the busier one stays.
+        var best = _members
+            .Values.Where(other => other != replica && MayFeed(other, replica) && Suits(other, replica))
+            .Where(other => replica.Zone is not null || other.IsNear)
+            .Where(other => !other.IsReplica || LoadOf(other.Id) >= LoadOf(replica.Id))
+            .Where(other => assignment.Failures.GetValueOrDefault(other.Id).RetryAt <= now)
+            .MinBy(other => (other.Match == 0, other.IsReplica, LoadOf(other.Id)));
+        if (current is null || current == leader)
+        {
+            return best?.Id ?? leader;
+        }
+
+        var evensOut = best is { IsReplica: false } && replica.Match > 0 && LoadOf(best.Id) + 1 < LoadOf(current);
+        return evensOut ? best!.Id : current;
+    }
+
+    private bool MayFeed(FeedView feeder, FeedView replica) =>
+        replica.Zone is null
+            ? !feeder.IsReplica
+            : feeder.Zone == replica.Zone && (!feeder.IsReplica || FeederOf(feeder.Id) == leader);
+
+    private static bool Suits(FeedView feeder, FeedView replica) =>
+        feeder is { Responds: true, IsHealthy: true } && feeder.Match >= replica.Match;
+
+    private bool Waits(Assignment assignment) =>
+        _members.GetValueOrDefault(assignment.Feeder!)?.Match < assignment.ListedAt;
+
+    private int LoadOf(string feeder) => _replicas.Values.Count(assignment => assignment.Feeder == feeder);
+
+    /// <param name="ListedAt">The index of a configuration that has the replica.</param>
+    private sealed record Assignment(long ListedAt)
+    {
+        public string? Feeder { get; set; }
+
+        /// <summary>When the way from the feeder to the replica last worked.</summary>
+        public TimeSpan AdvancedAt { get; set; }
+
+        /// <summary>When the way from the leader to the feeder last worked.</summary>
+        public TimeSpan SuitedAt { get; set; }
+
+        public Dictionary<string, (int Count, TimeSpan RetryAt)> Failures { get; } = [];
+    }
+}
