@@ -90,6 +90,7 @@ internal sealed record Judgement(
             PictureCheck.Judge(all)
         );
         Check("sessions", all.Count(operation => operation.Session is not null), SessionCheck.Judge(all));
+        Check("bounded reads", all.Count(read => read.Consistency == Consistency.Bounded), StalenessCheck.Judge(all));
         Check(
             "revisions are unique and ordered",
             all.Count(AcknowledgedWrites.MakesARevision),

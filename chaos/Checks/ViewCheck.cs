@@ -65,6 +65,7 @@ internal static class ViewCheck
         fault.Fault
             is "membership"
                 or "overlapping-changes"
+                or "new-replica"
                 or "lose-disk"
                 or "lose-disk-paused"
                 or "lose-disk-isolated"

@@ -122,6 +122,9 @@ internal enum Promise
 
     /// <summary>Whoever reads a write also reads all that its writer had written or read, at any site.</summary>
     ConsistentPrefix,
+
+    /// <summary>A bounded read has every write that is older than the staleness which it allows.</summary>
+    StalenessIsBounded,
 }
 
 /// <summary>A violation of a guarantee, found by a check.</summary>

@@ -11,18 +11,21 @@ internal sealed class NodeGroup : IAsyncDisposable
     private readonly string _folder;
 
     private readonly List<NodeProcess> _all;
-    private readonly bool _hasSpare;
+    private readonly NodeSetup _setup;
 
-    private NodeGroup(string folder, List<NodeProcess> all, bool hasSpare, IReadOnlyList<LoopVolume> volumes) =>
-        (_folder, _all, _hasSpare, Volumes) = (folder, all, hasSpare, volumes);
+    private NodeGroup(string folder, List<NodeProcess> all, NodeSetup setup, IReadOnlyList<LoopVolume> volumes) =>
+        (_folder, _all, _setup, Volumes) = (folder, all, setup, volumes);
 
     /// <summary>The nodes: n1, n2, ….</summary>
-    public IReadOnlyList<NodeProcess> Nodes => field ??= _all[..^(_hasSpare ? 1 : 0)];
+    public IReadOnlyList<NodeProcess> Nodes => field ??= _all[..^(_setup.Replicas + (_setup.HasSpare ? 1 : 0))];
+
+    /// <summary>The read replicas.</summary>
+    public IReadOnlyList<NodeProcess> Replicas => field ??= _all.GetRange(Nodes.Count, _setup.Replicas);
 
     /// <summary>A node that is no member, or only for a while; null for none.</summary>
-    public NodeProcess? Spare => _hasSpare ? _all[^1] : null;
+    public NodeProcess? Spare => _setup.HasSpare ? _all[^1] : null;
 
-    /// <summary>The nodes, and the spare one.</summary>
+    /// <summary>The nodes, the replicas and the spare one.</summary>
     public IReadOnlyList<NodeProcess> All => _all;
 
     /// <summary>Their disks, in the same order; none when they have folders alone.</summary>
@@ -51,8 +54,8 @@ internal sealed class NodeGroup : IAsyncDisposable
     )
     {
         var (volumes, nodes) = (new List<LoopVolume>(), new List<NodeProcess>());
-        var founders = setup.HasSpare ? members.SkipLast(1).ToList() : members;
-        var group = new NodeGroup(folder, nodes, setup.HasSpare, volumes);
+        var founders = members.SkipLast(setup.Replicas + (setup.HasSpare ? 1 : 0)).ToList();
+        var group = new NodeGroup(folder, nodes, setup, volumes);
         try
         {
             foreach (var member in members)
@@ -72,11 +75,7 @@ internal sealed class NodeGroup : IAsyncDisposable
                     member.Url.GetLeftPart(UriPartial.Authority),
                     "--peer",
                     member.Peer,
-                    "--members",
-                    string.Join(',', founders),
-                    // Each node may reach the others by different addresses, and they must still form one cluster.
-                    "--cluster-id",
-                    "00000000c4a05c4a",
+                    .. MembershipOf(nodes.Count - founders.Count, founders, setup),
                     // The nodes exit when this process does, however it ends.
                     "--exit-with-parent",
                     .. setup.Options,
@@ -104,6 +103,19 @@ internal sealed class NodeGroup : IAsyncDisposable
             await group.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>The first replica has no zone, so a follower feeds it. The others share one without a voter.</summary>
+    private static string[] MembershipOf(int replica, List<MemberAddress> founders, NodeSetup setup)
+    {
+        if (replica < 0 || replica >= setup.Replicas)
+        {
+            // Each node may reach the others by different addresses, and they must still form one cluster.
+            return ["--members", string.Join(',', founders), "--cluster-id", "00000000c4a05c4a"];
+        }
+
+        var through = founders[replica % founders.Count].Url.GetLeftPart(UriPartial.Authority);
+        return replica == 0 ? ["--replica", "--join", through] : ["--replica", "--join", through, "--zone", "far"];
     }
 
     /// <summary>Stops the nodes and unmounts the disks. A failure with one does not skip the others.</summary>

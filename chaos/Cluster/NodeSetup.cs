@@ -15,6 +15,9 @@ internal sealed record NodeSetup
     /// <summary>Returns the wrapper command that starts a node's program; null or empty for none.</summary>
     public Func<string, IReadOnlyList<string>>? LauncherOf { get; init; }
 
+    /// <summary>How many nodes after the voters are read replicas.</summary>
+    public int Replicas { get; init; }
+
     /// <summary>Whether the last node is a spare that joins the cluster only on request.</summary>
     public bool HasSpare { get; init; }
 }

@@ -24,6 +24,9 @@ internal abstract class Fault(string name, string what)
     /// <summary>Whether it is about partitions that move.</summary>
     public virtual bool NeedsPlacedTables => false;
 
+    /// <summary>Whether it is about read replicas.</summary>
+    public virtual bool NeedsReplicas => false;
+
     /// <summary>Whether it may take a minute, so that another long fault should not start meanwhile.</summary>
     public virtual bool TakesLong => false;
 

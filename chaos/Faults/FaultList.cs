@@ -1,5 +1,6 @@
 using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Network;
+using RaftCluster.Chaos.Replicas;
 
 namespace RaftCluster.Chaos.Faults;
 
@@ -121,6 +122,9 @@ internal static class FaultList
         new LateCopyFault("late-copy", "frames between copies arrive when their rows are deleted and forgotten"),
         new KillMoverFault("kill-mover", "SIGKILL of a new holder, a source or the leader in a move (with --placed)"),
         new StaleLayoutFault("stale-layout", "a node asks for a row that moved while it was cut off (with --placed)"),
+        new FeederFault("kill-feeder", "SIGKILL of a member that feeds read replicas (with --replicas)", kills: true),
+        new FeederFault("cut-feeder", "a feeder reaches all but its read replicas (with --replicas)", kills: false),
+        new NewReplicaFault("new-replica", "a read replica ends, and an empty one joins (with --replicas)"),
         new ClockFault("clock", "a node's wall clock jumps by up to 12 s, and back"),
         new ClockFault(
             "clock-leader",

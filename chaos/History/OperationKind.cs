@@ -86,4 +86,7 @@ internal enum Consistency
 
     /// <summary>Whatever the node has.</summary>
     Local,
+
+    /// <summary>At most a given time behind.</summary>
+    Bounded,
 }

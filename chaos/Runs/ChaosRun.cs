@@ -4,6 +4,7 @@ using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Network;
+using RaftCluster.Chaos.Replicas;
 using RaftCluster.Chaos.Subscriptions;
 using RaftCluster.Chaos.Workloads;
 
@@ -106,7 +107,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     )
     {
         var hasSpare = faults.Any(fault => fault is MembershipFault);
-        var count = options.Nodes + (hasSpare ? 1 : 0);
+        var count = options.Nodes + options.Replicas + (hasSpare ? 1 : 0);
         NodeNetwork network =
             options.Network == NetworkKind.Namespaces
                 ? await NamespaceNetwork.CreateAsync(count)
@@ -154,6 +155,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                 ],
                 LauncherOf = id => [.. _ignoreInterrupt, .. network.LauncherOf(id)],
                 HasSpare = hasSpare,
+                Replicas = options.Replicas,
                 EnvironmentOf = id => environments[id],
             }
         );
@@ -168,6 +170,7 @@ internal sealed class ChaosRun : IAsyncDisposable
             World = new ClientWorld(group.Nodes, journal)
             {
                 IsPlaced = options.Placed,
+                Replicas = group.Replicas,
                 UsesIndexes = options.Indexes,
                 Rest = options.Slow ? 15 : 1,
             },
@@ -225,6 +228,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         var saving = Task.CompletedTask;
         try
         {
+            await ReadReplicas.StartAsync(Context);
             Phase = "opening accounts";
             if (await HasOptionsAsync(Context.Program, Subscribers.NodeOptions))
             {
@@ -371,6 +375,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         }
 
         await load.EndAsync();
+        _unjudged.AddRange((await ReadReplicas.EndAsync(Context)).Select(level => $"no replica served a {level} read"));
         Phase = "waiting for subscriptions";
         await subscribers.CatchUpAsync();
         await subscribers.LeaveBacklogAsync();

@@ -1,6 +1,7 @@
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Indexes;
 using RaftCluster.Chaos.Leaderless;
+using RaftCluster.Chaos.Replicas;
 using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
@@ -106,6 +107,16 @@ internal sealed class Load : IDisposable
         {
             _clients.AddRange(Enumerable.Range(0, 3).Select(_ => new IndexWriter(world, Next())));
             _clients.AddRange([new IndexReader(world, Next()), new IndexRebuilder(world, Next())]);
+        }
+
+        if (world.Replicas.Count > 0)
+        {
+            var rows = new Generation("session/replicas", SessionOperations);
+            for (var at = 1; at <= 3; at++)
+            {
+                _clients.Add(new SessionClient(world, Next(), rows, (4 * times) + at) { UsesReplicas = true });
+                _clients.Add(new ReplicaReader(world, Next(), rows) { UsesReplicas = true });
+            }
         }
 
         Counters = times;

@@ -31,6 +31,17 @@ internal static partial class RunCommand
                 result.AddError("--load is 1 to 16.");
             }
         });
+        var replicas = new Option<int>("--replicas")
+        {
+            Description = "How many read replicas join, 0 to 6. Clients read there at every level.",
+        };
+        replicas.Validators.Add(result =>
+        {
+            if (result.GetValueOrDefault<int>() is < 0 or > 6)
+            {
+                result.AddError("--replicas is 0 to 6.");
+            }
+        });
         var cycles = new Option<bool>("--cycles")
         {
             Description =
@@ -72,6 +83,7 @@ internal static partial class RunCommand
         {
             time,
             load,
+            replicas,
             cycles,
             placed,
             indexes,
@@ -87,6 +99,7 @@ internal static partial class RunCommand
                 var options = common.Read(parsed, parsed.GetValue(time)) with
                 {
                     Load = parsed.GetValue(load),
+                    Replicas = parsed.GetValue(replicas),
                     Cycles = parsed.GetValue(cycles),
                     Placed = parsed.GetValue(placed),
                     Indexes = parsed.GetValue(indexes),

@@ -10,6 +10,9 @@ internal sealed record RunOptions
     /// <summary>How many nodes.</summary>
     public required int Nodes { get; init; }
 
+    /// <summary>How many read replicas join them.</summary>
+    public int Replicas { get; init; }
+
     /// <summary>How long faults are injected.</summary>
     public required TimeSpan Time { get; init; }
 
@@ -68,6 +71,7 @@ internal sealed record RunOptions
                 + $"{Installation.Quote(Scenario is null ? "--faults" : "--scenario", Scenario ?? Faults)}"
                 + $"{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}"
                 + $"{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}"
+                + $"{(Replicas == 0 ? "" : $" --replicas {Replicas}")}"
                 + $"{(Links == Distance.Near ? "" : $" --links {Links}")}"
                 + $"{(Mutant is null ? "" : $" --mutant {Mutant}")}{ProgramArgument(Program)}"
         ) + (Application is null ? "" : $" {Installation.Quote([.. NodeArguments, "--", .. Application])}");

@@ -83,7 +83,10 @@ internal static class RunSuite
             Nodes =
             [
                 .. Enumerable
-                    .Range(1, options.Nodes + (faults.Any(fault => fault is MembershipFault) ? 1 : 0))
+                    .Range(
+                        1,
+                        options.Nodes + options.Replicas + (faults.Any(fault => fault is MembershipFault) ? 1 : 0)
+                    )
                     .Select(number => $"n{number}"),
             ],
             Skipped = skipped,
@@ -117,6 +120,7 @@ internal static class RunSuite
         fault.WhyNot(machine)
         ?? fault.WhyNotIn(options.Network)
         ?? (fault.NeedsPlacedTables && !options.Placed ? "it takes --placed" : null)
+        ?? (fault.NeedsReplicas && options.Replicas == 0 ? "it takes --replicas" : null)
         ?? (options.Nodes < fault.LeastNodes ? $"it takes {fault.LeastNodes} nodes" : null);
 
     /// <summary>Checks the history in a folder again.</summary>

@@ -13,6 +13,9 @@ internal sealed class ClientWorld(IReadOnlyList<NodeProcess> nodes, Journal jour
     /// <summary>The nodes that they use.</summary>
     public IReadOnlyList<NodeProcess> Nodes => nodes;
 
+    /// <summary>The read replicas, which have clients of their own.</summary>
+    public IReadOnlyList<NodeProcess> Replicas { get; init; } = [];
+
     /// <summary>Where they record what they did.</summary>
     public Journal Journal => journal;
 
@@ -42,6 +45,7 @@ internal abstract class Client : IDisposable
     private static readonly TimeSpan _afterFailure = TimeSpan.FromMilliseconds(60);
 
     private readonly ClientWorld _world;
+    private readonly NodeProcess[] _nodes;
     private readonly HttpConnection[] _connections;
 
     /// <param name="world">What all clients share.</param>
@@ -50,9 +54,13 @@ internal abstract class Client : IDisposable
     protected Client(ClientWorld world, Random chance, string workload)
     {
         (_world, Chance, WorkloadName) = (world, chance, workload);
-        _connections = [.. world.Nodes.Select(node => new HttpConnection(node.Http, _timeLimit))];
+        _nodes = [.. world.Nodes, .. world.Replicas];
+        _connections = [.. _nodes.Select(node => new HttpConnection(node.Http, _timeLimit))];
         Process = world.NewProcess();
     }
+
+    /// <summary>Whether it uses the read replicas in place of the voters.</summary>
+    public bool UsesReplicas { get; init; }
 
     /// <summary>The source of its random choices.</summary>
     protected Random Chance { get; }
@@ -131,8 +139,9 @@ internal abstract class Client : IDisposable
         params IEnumerable<(string Name, string Value)> headers
     )
     {
-        var at = Only ?? Chance.Next(_connections.Length);
-        asked = asked with { Process = Process, Node = _world.Nodes[at].Id, Begin = Now };
+        var voters = _world.Nodes.Count;
+        var at = Only ?? (UsesReplicas ? Chance.Next(voters, _nodes.Length) : Chance.Next(voters));
+        asked = asked with { Process = Process, Node = _nodes[at].Id, Begin = Now };
         var (answer, done) = await SendAsync(
             _connections[at],
             asked,
@@ -393,6 +402,7 @@ internal abstract class Client : IDisposable
         {
             Consistency.Linearizable => "linearizable",
             Consistency.Session => "session",
+            Consistency.Bounded => "bounded",
             _ => "local",
         };
 
