@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Api;
 internal abstract class RequestContext : IRowMeter
 {
     private long _accessCheckedAt;
+    private CancellationToken _lastDeadline;
 
     /// <summary>The node that serves the request.</summary>
     public abstract NodeServices Node { get; }
@@ -23,6 +24,8 @@ internal abstract class RequestContext : IRowMeter
 
     /// <summary>Cancelled when the caller is gone.</summary>
     public abstract CancellationToken Aborted { get; }
+
+    public bool HasTimedOut => _lastDeadline.IsCancellationRequested;
 
     /// <summary>The authenticated caller; null when the request needs no token.</summary>
     public Caller? Caller { get; set; }
@@ -220,7 +223,12 @@ internal abstract class RequestContext : IRowMeter
     public virtual Hash128? Variant => null;
 
     /// <summary>Starts a deadline with the caller's timeout.</summary>
-    public Deadline StartDeadline() => Deadline.Start(Wait, Node);
+    public Deadline StartDeadline()
+    {
+        var deadline = Deadline.Start(Wait, Node);
+        _lastDeadline = deadline.Token;
+        return deadline;
+    }
 
     /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
     public DefaultsContext CaptureMoment() =>

@@ -183,6 +183,11 @@ internal sealed class Dispatcher(HttpServices api)
                 CloseAfterResponse(call);
                 call.Abort();
                 return;
+            // A handler catches its timeout only where it knows more about the outcome.
+            case OperationCanceledException when call.HasTimedOut && call.Etcd is null:
+                call.MayBeApplied |= call.MayChange;
+                await call.RejectAsync(Forwarding.TimedOut(call));
+                return;
             default:
                 api.Failures.ReportRequest(call.Etcd?.Method.Name ?? $"{call.Method} {call.Route?.Path}", failure);
                 call.Etcd = call.Etcd is var (method, _) ? (method, StatusCode.Internal) : null;

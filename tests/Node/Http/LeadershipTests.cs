@@ -5,6 +5,17 @@ namespace RaftCluster.Tests.Node.Http;
 /// <summary>Who leads, by an operator's will: on any node, and with a reason when it can't be.</summary>
 public sealed class LeadershipTests
 {
+    [Fact]
+    public async Task Drain_that_times_out_behind_a_hand_over_has_an_unknown_outcome()
+    {
+        await using var node = await TestNode.LeaderAsync(time: TimeProvider.System);
+        node.Consensus.EarlierHandOver = new TaskCompletionSource<LeadershipResult>().Task;
+
+        var response = await node.SendAsync("POST", "/v1/cluster/drain?wait=10ms", "{}");
+
+        Assert.Equal((504, "unknown"), (response.Status, response.Json.GetProperty("outcome").GetString()));
+    }
+
     [Theory]
     [InlineData("{\"to\":\"n2\"}")]
     [InlineData("{\"to\":null}")]

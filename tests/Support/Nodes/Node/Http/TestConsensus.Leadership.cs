@@ -11,6 +11,9 @@ internal sealed partial class TestConsensus
     /// <summary>Why nothing can be done about who leads; null when everything can.</summary>
     public string? LeadershipRefusal { get; set; }
 
+    /// <summary>What a drain must wait for.</summary>
+    public Task<LeadershipResult>? EarlierHandOver { get; set; }
+
     public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation)
     {
         if (Leadership.Role != Role.Leader)
@@ -42,6 +45,11 @@ internal sealed partial class TestConsensus
 
     public ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation)
     {
+        if (EarlierHandOver is { } earlier)
+        {
+            return new(earlier.WaitAsync(cancellation));
+        }
+
         if (LeadershipRefusal is { } why)
         {
             return Result(new LeadershipResult.Rejected(why));
