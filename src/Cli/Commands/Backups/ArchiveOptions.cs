@@ -32,9 +32,8 @@ internal sealed class ArchiveOptions
 
     /// <summary>Adds the options to a command.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="decrypts">Whether it reads files, and not only their names.</param>
     /// <param name="choosesFiles">Whether it chooses the files that lead to a revision or a time.</param>
-    internal ArchiveOptions(Command command, bool decrypts, bool choosesFiles)
+    internal ArchiveOptions(Command command, bool choosesFiles)
     {
         if (choosesFiles)
         {
@@ -50,10 +49,7 @@ internal sealed class ArchiveOptions
 
         _texts.ForEach(command.Add);
         command.Add(_insecure);
-        if (decrypts)
-        {
-            command.Add(_identities);
-        }
+        command.Add(_identities);
     }
 
     /// <summary>Whether an argument names a bucket or a folder, and not a local file.</summary>

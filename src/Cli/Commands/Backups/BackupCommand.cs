@@ -37,7 +37,7 @@ internal static class BackupCommand
         {
             location,
         };
-        var archive = new ArchiveOptions(command, decrypts: false, choosesFiles: false);
+        var archive = new ArchiveOptions(command, choosesFiles: false);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -85,7 +85,7 @@ internal static class BackupCommand
             all,
             scratch,
         };
-        var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
+        var archive = new ArchiveOptions(command, choosesFiles: true);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -168,7 +168,7 @@ internal static class BackupCommand
             later,
             replaces,
         };
-        var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
+        var archive = new ArchiveOptions(command, choosesFiles: true);
         command.SetAction(
             CommandContext.Action(
                 terminal,

@@ -28,7 +28,7 @@ internal static class BackupLoad
         {
             file,
         };
-        var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: false);
+        var archive = new ArchiveOptions(command, choosesFiles: false);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

@@ -78,7 +78,7 @@ internal static class UndoCommand
             archive,
             scratch,
         };
-        var archiveOptions = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
+        var archiveOptions = new ArchiveOptions(command, choosesFiles: true);
         var until = new MomentOptionsOf(command, untilRevision, untilTime);
         command.Validators.Add(result =>
         {

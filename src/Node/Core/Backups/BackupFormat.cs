@@ -1,3 +1,7 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using RaftCluster.Node.Consensus;
+
 namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>
@@ -69,6 +73,16 @@ internal static class BackupFormat
     public const string Unfinished = ".part";
 
     public static ReadOnlySpan<byte> Magic => "RAFTBKUP"u8;
+
+    /// <summary>Reads the part <see cref="LeaderlessTime"/> from a backup's last bytes; null if it has none.</summary>
+    public static DateTimeOffset? FindLeaderlessTime(ReadOnlySpan<byte> end)
+    {
+        const int DistanceFromEnd = sizeof(long) + HashBytes + sizeof(byte) + HashBytes;
+        var time = end[^DistanceFromEnd..][..sizeof(long)];
+        return end[^(DistanceFromEnd - sizeof(long))..].StartsWith(SHA256.HashData(time))
+            ? UnixTime.FromMicroseconds(BinaryPrimitives.ReadInt64LittleEndian(time))
+            : null;
+    }
 }
 
 /// <summary>A file is damaged, is not a backup, or is an increment whose base is missing.</summary>

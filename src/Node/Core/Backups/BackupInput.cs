@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Backups.Age;
 using RaftCluster.Node.Core.Backups.Archive;
 
@@ -63,5 +64,25 @@ internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStr
     {
         using var reader = Open();
         return reader.Header;
+    }
+
+    /// <summary>
+    /// The earliest time that a full backup can restore, because it has nothing later. Its rows of tables without a
+    /// leader were read after the time in its name, and its last entry has the time of the leader's clock.
+    /// </summary>
+    public DateTimeOffset ReadEarliestTime()
+    {
+        var header = ReadHeader();
+        var earliest = Expected?.CreatedAt ?? header.CreatedAt;
+        if (header is { HasLeaderlessRows: true, AllowsNewParts: true })
+        {
+            using var content = AgeReadStream.Open(OpenStream(), Name, Identities);
+            if (BackupFormat.FindLeaderlessTime(content.ReadEnd()) is { } readAt && readAt > earliest)
+            {
+                earliest = readAt;
+            }
+        }
+
+        return new RestoreTarget(Time: earliest).Excludes(header) ? UnixTime.FromMicroseconds(header.Time) : earliest;
     }
 }

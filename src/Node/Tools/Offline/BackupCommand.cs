@@ -189,7 +189,7 @@ internal static partial class BackupCommand
         var asJson = arguments.Has("--json");
         if (verb == "list")
         {
-            ArchiveListing.Print(await location.ListAsync(), asJson, output);
+            ArchiveListing.Print((await location.ListAsync()).ConvertAll(location.WithExactTimes), asJson, output);
             return ExitCode.Ok;
         }
 

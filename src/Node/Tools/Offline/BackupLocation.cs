@@ -83,7 +83,11 @@ internal sealed class BackupLocation : IDisposable
         var options = ReadS3Options(arguments, Environment.GetEnvironmentVariable);
         _store = new S3Store(
             url,
-            new S3Connection(options, TimeProvider.System, NullLogger.Instance) { OnOutage = Warn }
+            new S3Connection(options, TimeProvider.System, NullLogger.Instance)
+            {
+                AlwaysWaitsOutOutages = true,
+                OnOutage = Warn,
+            }
         );
     }
 
@@ -169,11 +173,20 @@ internal sealed class BackupLocation : IDisposable
 
         var (history, isWhole) = await ListRecentAsync(target);
         history ??= await ListOneAsync();
+        if (target.Time is not null && history.RangeOf(target) is null)
+        {
+            // A range ends after the time in its last name, if its first backup took longer than that.
+            history = WithExactTimes(history);
+        }
+
         return await new ArchiveReading(history, target, avoidsDamage, InputOf, Warn).RunAsync(
             run,
             listAll: isWhole ? null : ListOneAsync
         );
     }
+
+    /// <summary>Reads the first backup of each range, to learn the time at which that range really begins.</summary>
+    public ArchivedHistory WithExactTimes(ArchivedHistory history) => new(history.Name, history.Files, EarliestTimeOf);
 
     /// <summary>The way to read a listed file.</summary>
     public BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
@@ -185,6 +198,19 @@ internal sealed class BackupLocation : IDisposable
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
 
     private void Warn(string message) => _error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
+
+    private DateTimeOffset EarliestTimeOf(ArchivedFile full)
+    {
+        try
+        {
+            return InputOf(full).ReadEarliestTime();
+        }
+        catch (Exception unread) when (unread is BackupException or IOException or UnauthorizedAccessException)
+        {
+            Warn($"with tables without a leader, a range begins later than listed: {unread.Message}");
+            return full.CreatedAt;
+        }
+    }
 
     /// <summary>Lists all files of the only or the chosen history. Anything else is a usage error.</summary>
     private async Task<ArchivedHistory> ListOneAsync()

@@ -76,6 +76,18 @@ internal sealed class AgeReadStream : Stream
         }
     }
 
+    /// <summary>Skips to the file's end, and returns at least its last 64 KiB. It must be the first read.</summary>
+    public byte[] ReadEnd()
+    {
+        var start = IsEncrypted ? _source.Position - _inputLength : 0;
+        _chunkIndex = Math.Max(0, ((_source.Length - start) / EncryptedChunkBytes) - 1);
+        _source.Position = start + (_chunkIndex * EncryptedChunkBytes);
+        (_inputLength, _unread) = (0, default);
+        using var end = new MemoryStream();
+        CopyTo(end);
+        return end.ToArray();
+    }
+
     public override int Read(Span<byte> buffer)
     {
         if (_unread.IsEmpty)

@@ -36,11 +36,18 @@ internal sealed class ArchivedHistory
 {
     // Sorted by revision, and by time within one revision.
     private readonly List<ArchivedFile> _files;
+    private readonly Func<ArchivedFile, DateTimeOffset>? _earliestTimeOf;
 
     /// <summary>Describes some files of one history, which may be of several nodes.</summary>
-    public ArchivedHistory(string name, IEnumerable<ArchivedFile> files)
+    /// <param name="earliestTimeOf">The first time that a full backup can restore; null to go by its name.</param>
+    public ArchivedHistory(
+        string name,
+        IEnumerable<ArchivedFile> files,
+        Func<ArchivedFile, DateTimeOffset>? earliestTimeOf = null
+    )
     {
         Name = name;
+        _earliestTimeOf = earliestTimeOf;
         _files = ArchivedFile.InOrder(files);
         var spans = new RevisionSpans(_files);
         foreach (var full in _files.Where(file => file.IsFull))
@@ -52,7 +59,8 @@ internal sealed class ArchivedHistory
                 var toTime = _files
                     .Where(file => file.Revision >= full.Revision && file.Revision <= to)
                     .Max(file => file.CreatedAt);
-                Ranges.Add(new RestorableRange(full.Revision, to, full.CreatedAt, toTime));
+                var fromTime = earliestTimeOf?.Invoke(full) ?? full.CreatedAt;
+                Ranges.Add(new RestorableRange(full.Revision, to, fromTime, toTime < fromTime ? fromTime : toTime));
             }
         }
     }
@@ -163,7 +171,7 @@ internal sealed class ArchivedHistory
         {
             try
             {
-                var plan = new ArchivedHistory(Name, node).Plan(fixedTarget, mayStartFrom);
+                var plan = new ArchivedHistory(Name, node, _earliestTimeOf).Plan(fixedTarget, mayStartFrom);
                 if (IsReadable(plan))
                 {
                     return plan;
@@ -218,7 +226,7 @@ internal sealed class ArchivedHistory
 
     /// <summary>The same history without some files.</summary>
     public ArchivedHistory Without(Func<ArchivedFile, bool> isLeftOut) =>
-        new(Name, _files.Where(file => !isLeftOut(file)));
+        new(Name, _files.Where(file => !isLeftOut(file)), _earliestTimeOf);
 
     /// <summary>The error for a target that the files don't reach.</summary>
     public BackupException Unreachable(RestoreTarget target)

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Core.Backups.S3;
 /// Sends requests with AWS's SDK. It adds timeouts and retries, and turns every failure into an
 /// <see cref="IOException"/> that names the object.
 /// </summary>
-internal sealed class S3Connection : IDisposable
+internal sealed partial class S3Connection : IDisposable
 {
     /// <summary>The size of a part of an upload.</summary>
     public const int PartBytes = 8 << 20;
@@ -56,6 +56,7 @@ internal sealed class S3Connection : IDisposable
         _client = new(() => CreateClient(options, credentials), LazyThreadSafetyMode.PublicationOnly);
         _time = time;
         Options = options;
+        OnOutage = warning => LogOutage(log, warning);
         _server = options.Endpoint?.GetLeftPart(UriPartial.Authority) ?? $"Amazon's S3 in {options.Region}";
     }
 
@@ -63,11 +64,13 @@ internal sealed class S3Connection : IDisposable
     public S3Options Options { get; }
 
     /// <summary>
-    /// If this is set, requests are retried through an outage of up to 15 minutes, and it is called with a warning
-    /// before each long pause. A restore sets it, because it would otherwise have to start again. A node leaves it
-    /// null, because its schedule retries a failed backup anyway.
+    /// Whether every request is retried through an outage, and not only the pieces of a long transfer. A restore would
+    /// otherwise have to start again, whereas a node's schedule repeats a short backup anyway.
     /// </summary>
-    public Action<string>? OnOutage { get; init; }
+    public bool AlwaysWaitsOutOutages { get; init; }
+
+    /// <summary>Gets a warning before each long pause. By default it goes to the log.</summary>
+    public Action<string> OnOutage { get; init; }
 
     /// <summary>Sends a request, and retries it after a transient failure.</summary>
     /// <param name="address">The URL of the object or prefix, for error messages.</param>
@@ -85,8 +88,8 @@ internal sealed class S3Connection : IDisposable
     /// <param name="send">Sends the request and reads its response. It calls the action to report progress.</param>
     /// <param name="uploadBytes">The length of the request's body.</param>
     /// <param name="isPiece">
-    /// Whether it is a piece of a long transfer. Only such a request is retried after a timeout, because its failure
-    /// would lose the whole transfer. Other callers report the timeout at once.
+    /// Whether it is a piece of a long transfer. Such a request is retried after a timeout and through an outage,
+    /// because its failure would lose the whole transfer.
     /// </param>
     public async Task<T> TransferAsync<T>(
         string address,
@@ -122,12 +125,15 @@ internal sealed class S3Connection : IDisposable
                     throw error;
                 }
 
-                if (ShouldWaitOutOutage(failure, failingSince ??= _time.GetTimestamp()))
+                if (
+                    (isPiece || AlwaysWaitsOutOutages)
+                    && ShouldWaitOutOutage(failure, failingSince ??= _time.GetTimestamp())
+                )
                 {
                     pause = LongPause(attempt, failure);
                     if (pause >= TimeSpan.FromSeconds(1))
                     {
-                        OnOutage!($"{error.Message}; trying again in {Duration.Format(pause)}");
+                        OnOutage($"{error.Message}; trying again in {Duration.Format(pause)}");
                     }
                 }
                 else if (attempt >= MaxAttempts || (isTimeout && !isPiece))
@@ -160,8 +166,11 @@ internal sealed class S3Connection : IDisposable
             {
                 StatusCode: HttpStatusCode.ServiceUnavailable or HttpStatusCode.TooManyRequests
             };
-        return OnOutage is not null && !_hasGivenUp && (_hasSucceeded || isBusy);
+        return !_hasGivenUp && (_hasSucceeded || isBusy);
     }
+
+    [LoggerMessage(1711, LogLevel.Warning, "an upload waits for the bucket: {Warning}")]
+    private static partial void LogOutage(ILogger log, string warning);
 
     /// <summary>A pause that doubles up to a maximum, or the longer one that the server asks for.</summary>
     private static TimeSpan LongPause(int attempt, Exception failure)

@@ -40,7 +40,11 @@ internal sealed class S3DownloadStream : Stream
     public override long Position
     {
         get => _position;
-        set => throw new NotSupportedException();
+        set
+        {
+            DiscardNextRange();
+            (_position, _unread, _nextRange) = (value, default, Fetch(value));
+        }
     }
 
     public override int Read(Span<byte> buffer)
@@ -73,16 +77,15 @@ internal sealed class S3DownloadStream : Stream
         if (disposing && !_closed.IsCancellationRequested)
         {
             _closed.Cancel();
-            // Nobody needs the range that was fetched ahead, or its failure.
-            ((Task)_nextRange)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing)
-                .GetAwaiter()
-                .GetResult();
+            DiscardNextRange();
             _closed.Dispose();
         }
 
         base.Dispose(disposing);
     }
+
+    private void DiscardNextRange() =>
+        ((Task)_nextRange).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
 
     private Task<byte[]> Fetch(long offset)
     {

@@ -10,11 +10,6 @@ namespace RaftCluster.Node.Core.Backups.S3;
 /// Uploads an object from one buffer: a small one in one request, a large one in parts. The object exists only after
 /// <see cref="CompleteAsync"/>. The parts of a failed upload stay until <see cref="S3Store.PrepareAsync"/> aborts it.
 /// </summary>
-/// <remarks>
-/// <c>connection.TransferAsync</c> sends a request, and retries it after a transient failure. After a timeout it
-/// retries only a piece of a multipart upload (<c>isPiece</c>), whose failure would lose all earlier parts. The timeout
-/// grows with the bytes to upload, and starts again at each call of <c>onProgress</c>.
-/// </remarks>
 internal sealed class S3UploadStream(S3Connection connection, S3Url target, long expectedBytes) : Stream
 {
     private const int MaxPartBytes = 1 << 30;

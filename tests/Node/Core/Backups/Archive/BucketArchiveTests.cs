@@ -113,6 +113,22 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         Assert.True(content.AsSpan().SequenceEqual(read.ToArray()));
     }
 
+    [Theory, InlineData("PUT", "partNumber=2"), InlineData("POST", "uploadId")]
+    public async Task Long_upload_outlasts_an_outage(string method, string target)
+    {
+        await ConnectAsync(S3Server.Seaweed);
+        var store = Store();
+        var content = new byte[S3Connection.PartBytes + 5];
+        var failures = 0;
+        Proxy.Fault = request =>
+            request.Is(method, target) && ++failures <= 6 ? ProxyFault.Unavailable : ProxyFault.None;
+
+        await store.WriteAsync(Address(store, 1), 0, to => to.WriteAsync(content, Token).AsTask(), Token);
+
+        Assert.Equal(content.Length, Assert.Single(await store.ListAsync(null, Token)).Bytes);
+        Assert.Single(Proxy.Requests, request => request.Is("PUT", "partNumber=1"));
+    }
+
     [Theory, MemberData(nameof(Servers))]
     public async Task Unfinished_upload_is_no_object_and_is_aborted(string server)
     {

@@ -107,7 +107,8 @@ internal sealed class MemoryBucket : IAsyncDisposable
         }
         else if (request.Method == "GET")
         {
-            await response.Body.WriteAsync(Objects[key]);
+            var from = request.GetTypedHeaders().Range?.Ranges.Single().From ?? 0;
+            await response.Body.WriteAsync(Objects[key].AsMemory((int)from));
         }
     }
 

@@ -2,6 +2,7 @@ using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Core.Backups.Age;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Core.Backups.Archive.ArchivingNode;
 using ExitCode = RaftCluster.Node.ExitCode;
@@ -360,6 +361,38 @@ public sealed class OldArchiveTests : IAsyncLifetime
         var carts = restore.Json.GetProperty("leaderless").GetProperty("carts");
         Assert.Equal(1, carts.GetProperty("rows").GetInt32());
         Assert.EndsWith(first, carts.GetProperty("file").GetString(), StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, false), InlineData(true, true)]
+    public async Task Each_listed_time_can_be_restored(bool isEncrypted, bool hasSegment)
+    {
+        _node.Node.Consensus.StateVersion = EntryFormats.OfNewBackupParts;
+        var backups = _node.Node.Backups;
+        await _node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
+        await _node.Node.SendAsync("PUT", "/v1/tables/carts/rows/a", "{}");
+        await _node.Node.PutAsync("several-chunks", Convert.ToBase64String(AgeFiles.Content(300_000)));
+        var full = await SaveAsync(await backups.PrepareFullAsync(Token));
+        if (isEncrypted && _bucket.Objects.TryRemove(full, out var clear))
+        {
+            _bucket.Objects[full + BackupFormat.EncryptedSuffix] = await AgeFiles.EncryptAsync(clear);
+        }
+
+        if (hasSegment)
+        {
+            await _node.Node.PutAsync("a", "1");
+            await SaveAsync(backups.PrepareSegment(backups.Revision - 1, DateTimeOffset.UtcNow));
+        }
+
+        File.WriteAllText(_folder.Sub("key"), AgeFiles.PrivateKey);
+        var identity = $"--identity={_folder.Sub("key")}";
+        var list = await RunAsync(["list", MemoryBucket.Url, "--json", identity, .. _bucket.Options]);
+
+        var range = list.Json.GetProperty("histories")[0].GetProperty("ranges")[0];
+        foreach (var end in new[] { "fromTime", "toTime" })
+        {
+            var restore = await RestoreAsync(identity, "--to-time", range.GetProperty(end).GetString()!);
+            Assert.Equal(1, restore.Json.GetProperty("leaderless").GetProperty("carts").GetProperty("rows").GetInt32());
+        }
     }
 
     [Theory, InlineData(6, false), InlineData(7, true)]
