@@ -1,5 +1,9 @@
 using System.Diagnostics;
+using Google.Protobuf;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.EndToEnd;
 
@@ -87,6 +91,31 @@ public sealed class SmallMemoryTests : ClusterTests
             ["0", "1"],
             list.Json.GetProperty("items").EnumerateArray().Select(row => $"{row.GetProperty("key")}")
         );
+        AssertWithinMemory(Cluster);
+    }
+
+    [Fact]
+    public async Task Burst_of_small_puts_on_one_connection_waits()
+    {
+        await LimitMemoryAsync(Cluster);
+        using var http = EtcdClient.Connect(new Uri($"{Cluster.Nodes[0].Settings.Url}"));
+        var client = new EtcdClient(http);
+        var put = new PutRequest { Key = ByteString.CopyFrom(1), Value = ByteString.CopyFrom(new byte[100]) };
+
+        // Like Node.js, this client opens thousands of streams before it sends the first message.
+        var opened = await Task.WhenAll(Enumerable.Range(0, 5000).Select(_ => client.OpenAsync("KV/Put")));
+        var further = Task.WhenAll(Enumerable.Range(0, 7000).Select(_ => client.FailAsync("KV/Put", put)));
+        await Task.WhenAll(
+            opened.Select(async stream =>
+            {
+                await using var _ = stream;
+                await stream.SendAsync(put);
+                stream.EndSending();
+                await stream.ReadAsync<PutResponse>();
+            })
+        );
+
+        Assert.Equal([EtcdStatus.Ok], (await further).Distinct());
         AssertWithinMemory(Cluster);
     }
 

@@ -36,7 +36,7 @@ internal sealed class ApiListener : IDisposable
             BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead),
             slots
         );
-        var options = Options();
+        var options = Options(slots);
         if (protection is not null)
         {
             options.ApplicationServices = BareServer.TlsServices(logging);
@@ -106,7 +106,7 @@ internal sealed class ApiListener : IDisposable
 
     public void Dispose() => _server.Dispose();
 
-    private static KestrelServerOptions Options()
+    private static KestrelServerOptions Options(ConnectionSlots slots)
     {
         var kestrel = new KestrelServerOptions
         {
@@ -121,8 +121,7 @@ internal sealed class ApiListener : IDisposable
         // Each handler has its own limit. A somewhat longer body is still read, or a client that is still sending would
         // meet a closed connection before it reads the rejection.
         kestrel.Limits.MaxRequestBodySize = 16 * RequestBody.MaxLength;
-        // An etcd client that reaches this limit waits silently until a stream ends.
-        kestrel.Limits.Http2.MaxStreamsPerConnection = 10_000;
+        kestrel.Limits.Http2.MaxStreamsPerConnection = slots.RequestsPerConnection;
         // Pings detect dead connections, because an etcd client's streams may be idle for days.
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromMinutes(1);
         kestrel.Limits.Http2.KeepAlivePingTimeout = TimeSpan.FromMinutes(1);

@@ -42,7 +42,8 @@ internal sealed class NodeBudgets
         BusyConnections = Pool("busy-connections", parts: 0, heap / 16);
         Handshakes = Pool("tls-handshakes", parts: 2, heap / 8);
         UnreadInput = PoolWithLateShares("unread-input", parts: 2, heap / 16);
-        Requests = PoolWithLateShares("requests", parts: 4, heap / 6);
+        // One caller gets more short requests than streams, so that a connection's limit fits between the two.
+        Requests = Memory.AddPool("requests", Memory.Maximum / Parts * 4, heap / 4, shareWaiverThreshold: heap / 128);
         Streams = PoolWithLateShares("streams", parts: 6, heap / 4);
         Watches = PoolWithLateShares("watches", parts: 2, heap / 8);
         Bodies = PoolWithLateShares("bodies", parts: 8, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));

@@ -56,6 +56,9 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     /// <summary>The budget for the bytes that no request has read; null for none.</summary>
     public MemoryBudget? UnreadInput { get; init; }
 
+    /// <inheritdoc cref="RequestSlots.MaximumWith"/>
+    public int RequestsPerConnection { get; init; } = RequestSlots.Maximum;
+
     /// <summary>The budget for TLS handshakes; null where the number of slots bounds them.</summary>
     public MemoryBudget? Handshakes { get; init; }
 

@@ -23,6 +23,7 @@ internal sealed class NodeConnections
             Memory = Budgets.Connections,
             Handshakes = Budgets.Handshakes,
             UnreadInput = Budgets.UnreadInput,
+            RequestsPerConnection = RequestSlots.MaximumWith(Budgets.Streams),
             // With more connections than this, the busy ones count against their callers' shares.
             CrowdThreshold = Budgets.CrowdThreshold,
         };

@@ -11,6 +11,9 @@ internal sealed class RequestSlots
     /// <summary>The memory that Kestrel and the node use for an open request with a short body and response.</summary>
     public const int Cost = 16 << 10;
 
+    /// <summary>The concurrent requests of a connection, where memory does not limit them.</summary>
+    public const int Maximum = 10_000;
+
     /// <summary>How many requests each reservation covers.</summary>
     private const int Step = 4;
 
@@ -19,6 +22,13 @@ internal sealed class RequestSlots
 
     /// <summary>How many requests it covers. The first is part of the connection's own cost.</summary>
     public int Count => _count;
+
+    /// <summary>
+    /// How many concurrent requests a connection may have. Its client holds further ones back, so a burst waits without
+    /// taking the node's memory. Long-lived requests would wait for ever, so their pool must reject them earlier.
+    /// </summary>
+    public static int MaximumWith(MemoryBudget streams) =>
+        (int)Math.Min(Maximum, Math.Max(streams.Limit - streams.ShareWaiverThreshold, streams.Limit / 2) / Cost);
 
     /// <summary>
     /// Grows the reservation until it covers this many requests; false if the pool has too little memory.
