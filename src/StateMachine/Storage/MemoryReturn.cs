@@ -109,6 +109,16 @@ public static class MemoryReturn
     }
 
     /// <summary>
+    /// Allocates an uninitialized array for a row. One entry, or one page for another site, can go through more large
+    /// rows than fit into memory, so a check at its end would come too late.
+    /// </summary>
+    internal static byte[] Allocate(int length)
+    {
+        CollectIfNearLimit(length);
+        return GC.AllocateUninitializedArray<byte>(length);
+    }
+
+    /// <summary>
     /// Collects if the process is near the limit of its container. Only the system knows the sum of the heap, its free
     /// regions and RocksDB's memory.
     /// </summary>

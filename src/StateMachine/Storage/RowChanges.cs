@@ -189,7 +189,7 @@ internal sealed partial class RowChanges(
 
         var length = RowRecord.LengthOf(after, contentType, value);
         var fitsBudget = memory.TryReserve(length);
-        var record = fitsBudget ? _arena.Allocate(length) : GC.AllocateUninitializedArray<byte>(length);
+        var record = fitsBudget ? _arena.Allocate(length) : MemoryReturn.Allocate(length);
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
         // The entry's later transactions must see the new record. Beyond the memory budget it is spilled to a file.

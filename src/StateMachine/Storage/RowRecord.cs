@@ -114,7 +114,7 @@ internal readonly ref struct RowRecord
     /// <summary>Copies the record into a <see cref="Row"/>, with key and value in one array.</summary>
     public Row ToRow(ReadOnlySpan<byte> key)
     {
-        var bytes = GC.AllocateUninitializedArray<byte>(key.Length + Value.Length);
+        var bytes = MemoryReturn.Allocate(key.Length + Value.Length);
         key.CopyTo(bytes);
         Value.CopyTo(bytes.AsSpan(key.Length));
         return new Row(

@@ -55,7 +55,7 @@ internal sealed class SpilledBytes : MemoryManager<byte>
             return bytes;
         }
 
-        bytes = GC.AllocateUninitializedArray<byte>(_length);
+        bytes = MemoryReturn.Allocate(_length);
         Invariant.Holds(_file.TryRead(bytes, _offset), "a file keeps what was appended to it");
         _loaded = new WeakReference<byte[]>(bytes);
         return bytes;
