@@ -158,14 +158,14 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         );
         if (failover.Phase == FailoverPlan.Standby)
         {
-            var patience = context.Parsed.GetValue(_yes) ? context.TimeoutOr(_linkTimeout) : _quietTime;
+            var timeout = context.Parsed.GetValue(_yes) ? context.TimeoutOr(_linkTimeout) : _quietTime;
             var hint =
                 site == self
                     ? $"If {partner} is lost: raftctl site failover {partner} --force --yes"
                     : $"Repeat the command when {site} runs.";
             if (
                 (
-                    await AwaitLinkAsync(context, client, partner, patience, hint)
+                    await AwaitLinkAsync(context, client, partner, timeout, hint)
                     ?? await CheckAsync(context, client, self, link, target: site)
                 ) is
                 { } code
@@ -232,14 +232,14 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         CommandContext context,
         RaftClusterClient client,
         string site,
-        TimeSpan patience,
+        TimeSpan timeout,
         string hint
     )
     {
         var started = terminal.Time.GetTimestamp();
         while (LinkOf(await client.Sites.ListAsync(context.Cancellation), site)?.Waits is { } why)
         {
-            if (terminal.Time.GetElapsedTime(started) >= patience)
+            if (terminal.Time.GetElapsedTime(started) >= timeout)
             {
                 return context.Fail(
                     ExitCodes.Unavailable,

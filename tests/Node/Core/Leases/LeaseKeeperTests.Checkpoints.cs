@@ -89,11 +89,11 @@ public sealed partial class LeaseKeeperTests
         var id = await leader.GrantAsync();
         await leader.CountAsync(Second);
         var proposed = leader.Answer(new Proposal.Unknown("lost"));
-        using var patience = new CancellationTokenSource();
+        using var timeout = new CancellationTokenSource();
 
-        var renewal = leader.Keeper.KeepAliveAsync(id, patience.Token).AsTask();
+        var renewal = leader.Keeper.KeepAliveAsync(id, timeout.Token).AsTask();
         await Task.WhenAny(proposed, renewal);
-        await patience.CancelAsync();
+        await timeout.CancelAsync();
 
         Assert.IsType<LeaseResponse.NotLeader>(await renewal);
     }
