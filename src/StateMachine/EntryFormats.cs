@@ -51,6 +51,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has secondary indexes.</summary>
     public const byte OfIndexes = 7;
 
+    /// <summary>The oldest format that has <see cref="Operation.FillIndex"/>.</summary>
+    public const byte OfSortedBuilds = 8;
+
     /// <summary>The oldest format that has the leases of etcd's API, whose ids a client may choose.</summary>
     public const byte OfChosenLeases = 4;
 

@@ -31,6 +31,7 @@ public readonly struct Writable
     public bool Placement => _version >= EntryFormats.OfPlacement;
     public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
     public bool ShownValues => _version >= EntryFormats.OfShownValues;
+    public bool SortedBuilds => _version >= EntryFormats.OfSortedBuilds;
     public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;
     public bool SubscriptionInfo => _version >= EntryFormats.OfSubscriptionInfo;
 

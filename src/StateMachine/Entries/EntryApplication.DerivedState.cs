@@ -57,11 +57,13 @@ internal sealed partial class EntryApplication
 
     public int IndexCountOf(string table) => _indexed.CountOf(table);
 
+    public OutdatedEntries? OutdatedEntriesOf(long index) => _indexed.OutdatedEntriesOf(index);
+
     /// <summary>The last changes that concern other sites, in a store that was opened at a revision.</summary>
     public SiteRevisions SiteRevisionsSince(long opened) =>
         new(opened, Volatile.Read(ref _sharedRevision), Math.Max(opened, Volatile.Read(ref _linksRevision)));
 
-    private void LoadDerivedState(IRowChanges rows)
+    private void LoadDerivedState(IRowChanges rows, long revision)
     {
         // Empty bounds scan a whole table.
         using var locks = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
@@ -80,7 +82,7 @@ internal sealed partial class EntryApplication
         using var indexes = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Indexes), [], [], descending: false);
         while (indexes.Next())
         {
-            _indexed.OnChanged(indexes.Key, indexes.Value);
+            _indexed.OnChanged(indexes.Key, indexes.Value, revision);
         }
 
         using var sites = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Sites), [], [], descending: false);
@@ -108,7 +110,7 @@ internal sealed partial class EntryApplication
             Volatile.Write(ref _sharedRevision, revision);
         }
 
-        switch (Encoding.UTF8.GetString(row.Id.Table))
+        switch (Names.Of(row.Id.Table))
         {
             case SystemTables.Locks:
                 _guards.Update(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span);
@@ -122,7 +124,7 @@ internal sealed partial class EntryApplication
                 TokenChanges++;
                 break;
             case SystemTables.Indexes:
-                _indexed.OnChanged(row.Id.Key, row.Value.Span);
+                _indexed.OnChanged(row.Id.Key, row.Value.Span, revision);
                 break;
             case SystemTables.Placement:
                 _placementChanges++;

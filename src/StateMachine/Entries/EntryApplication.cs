@@ -36,12 +36,12 @@ internal sealed partial class EntryApplication
     private long _leaderTime;
     private byte _entryFormat;
 
-    public EntryApplication(IRowChanges rows, IOutcomeRecords stored)
+    public EntryApplication(IRowChanges rows, IOutcomeRecords stored, long revision)
     {
         _rows = rows;
         _storedOutcomes = new StoredOutcomes(stored);
         _direct = new DirectWrites(rows, _changes, _quotas, _shared, _indexed);
-        LoadDerivedState(rows);
+        LoadDerivedState(rows, revision);
     }
 
     /// <summary>Applies one entry.</summary>

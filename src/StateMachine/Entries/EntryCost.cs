@@ -205,6 +205,9 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 // One step of building a secondary index, for the listed rows.
                 Bytes += step.Keys.Length * IndexCostOf(step.Table);
                 break;
+            case Operation.FillIndex fill:
+                Bytes += fill.Entries.Sum(static entry => BytesPerChange + (2L * entry.Length));
+                break;
             case Operation.MergeChanges merge:
                 CountChangesFromSite(merge);
                 break;

@@ -73,6 +73,9 @@ public interface IStateMachine : IDisposable
     /// <summary>How many indexes a write of a table's row must maintain. Safe from any thread.</summary>
     int IndexCountOf(string table) => 0;
 
+    /// <summary>What has changed under an index that is being built; null if that is unknown.</summary>
+    Indexes.OutdatedEntries? OutdatedEntriesOf(long index) => null;
+
     /// <summary>
     /// The last revisions that changed shared rows, table definitions or the links to other sites. Safe from any
     /// thread.

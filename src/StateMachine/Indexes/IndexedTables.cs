@@ -21,6 +21,9 @@ internal sealed class IndexedTables
     private readonly Dictionary<ReadOnlyMemory<byte>, ImmutableArray<TableIndex>> _tables = new(KeysByBytes.Instance);
     private readonly ConcurrentDictionary<string, int> _counts = new(StringComparer.Ordinal);
 
+    // By the id of each index that is being built.
+    private readonly ConcurrentDictionary<long, OutdatedEntries> _outdated = new();
+
     /// <summary>Whether any table has an index, even a failed one.</summary>
     public bool Any => _tables.Count > 0;
 
@@ -30,8 +33,11 @@ internal sealed class IndexedTables
     /// </summary>
     public Queue<string> Abandoned { get; } = [];
 
-    /// <summary>How many indexes a write to a table must update. Only this member is safe from any thread.</summary>
+    /// <summary>How many indexes a write to a table must update. Safe from any thread.</summary>
     public int CountOf(string table) => Any && _counts.TryGetValue(table, out var count) ? count : 0;
+
+    /// <summary>Null unless the index is being built. Safe from any thread.</summary>
+    public OutdatedEntries? OutdatedEntriesOf(long index) => _outdated.GetValueOrDefault(index);
 
     public bool Has(ReadOnlySpan<byte> table) => Any && !Of(table).IsEmpty;
 
@@ -42,13 +48,27 @@ internal sealed class IndexedTables
     /// Updates the cache from a table's row in <see cref="SystemTables.Indexes"/>, which lists its indexes. The row is
     /// empty if it was removed.
     /// </summary>
-    public void OnChanged(ReadOnlySpan<byte> table, ReadOnlySpan<byte> row)
+    public void OnChanged(ReadOnlySpan<byte> table, ReadOnlySpan<byte> row, long revision)
     {
         var all = TableIndex.Read(row);
         var maintained = all.RemoveAll(static index => index.State == IndexState.Failed);
         foreach (var gone in Of(table).Where(before => !maintained.Any(index => index.Id == before.Id)))
         {
             Abandoned.Enqueue(gone.Entries);
+            _outdated.TryRemove(gone.Id, out _);
+        }
+
+        foreach (var index in maintained)
+        {
+            if (index.State != IndexState.Building)
+            {
+                _outdated.TryRemove(index.Id, out _);
+            }
+            else if (index.StaleAt == revision || !_outdated.ContainsKey(index.Id))
+            {
+                // A clear does not name its rows, so nothing that was read before it is certain.
+                _outdated[index.Id] = new OutdatedEntries(since: revision);
+            }
         }
 
         if (all.IsEmpty)
@@ -97,7 +117,7 @@ internal sealed class IndexedTables
     }
 
     /// <summary>In each index, replaces the entry for a row's old value with the entry for its new value.</summary>
-    private static void MoveEntries(Overlay rows, OverlayRow row, ImmutableArray<TableIndex> indexes)
+    private void MoveEntries(Overlay rows, OverlayRow row, ImmutableArray<TableIndex> indexes)
     {
         var key = row.Id.Key;
         using var before = row.Before.Exists ? UserJson.TryParse(rows.ValueBefore(row)) : null;
@@ -109,6 +129,11 @@ internal sealed class IndexedTables
             if (removed.AsSpan().SequenceEqual(added))
             {
                 continue;
+            }
+
+            if (removed is not null && index.State == IndexState.Building)
+            {
+                _outdated[index.Id].Add(removed, rows.StoredSizeOf(Names.Of(row.Id.Table)).Rows);
             }
 
             // In a unique index, an entry's key may consist of the values alone (it is exclusive). Another row may have

@@ -136,6 +136,31 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
         return entry.End();
     }
 
+    /// <summary>
+    /// Adds entries in a build. Returns the index for the caller to store: ready after the last, or failed if it is
+    /// unique and two rows have the same values.
+    /// </summary>
+    internal TableIndex Add(Overlay rows, string table, ReadOnlySpan<IndexEntry> entries, bool isLast)
+    {
+        foreach (var entry in entries)
+        {
+            rows.Expect(Entries, entry.Key.Span);
+        }
+
+        // An index that fails in the revision that creates it must leave no entry behind, so all are checked first.
+        if (IsUnique && FindDuplicates(rows, table, entries) is { IsEmpty: false } duplicates)
+        {
+            return Fail("two rows have the same values") with { Duplicates = duplicates };
+        }
+
+        foreach (var (key, row) in entries)
+        {
+            rows.Put(Entries, key.Span, contentType: null, row);
+        }
+
+        return isLast ? this with { State = IndexState.Ready, Next = default } : this;
+    }
+
     internal TableIndex Fail(string error) =>
         this with
         {
@@ -195,6 +220,22 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
             Error = reader.Text(ushort.MaxValue, "error"),
             Duplicates = reader.Flag("has duplicates") ? [reader.ReadKey(), reader.ReadKey()] : [],
         };
+    }
+
+    private ImmutableArray<byte[]> FindDuplicates(Overlay rows, string table, ReadOnlySpan<IndexEntry> entries)
+    {
+        var holders = new Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(entries.Length, KeysByBytes.Instance);
+        foreach (var (key, row) in entries)
+        {
+            // Rows with the same values have the same entry. A stored one may be stale, so its row decides.
+            var holder = holders.TryAdd(key, row) ? rows.Find(Entries, key.Span)?.Value ?? row : holders[key];
+            if (!holder.Span.SequenceEqual(row.Span) && IsEntryOf(key.Span, rows.Find(table, holder.Span)))
+            {
+                return [holder.ToArray(), row.ToArray()];
+            }
+        }
+
+        return [];
     }
 
     private void Write(ByteWriter writer)

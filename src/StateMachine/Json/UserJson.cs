@@ -14,8 +14,19 @@ internal static class UserJson
     /// <summary>
     /// Parses a value. Returns null for invalid JSON or invalid Unicode, so that no later step can fail on it.
     /// </summary>
-    public static JsonDocument? TryParse(ReadOnlyMemory<byte> json) =>
-        IsValid(json.Span) ? JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = MaximumDepth }) : null;
+    public static JsonDocument? TryParse(ReadOnlyMemory<byte> json)
+    {
+        try
+        {
+            // Only an escaped surrogate needs a pass of its own.
+            var isUnicode = json.Span.IndexOf("\\u"u8) < 0 ? Utf8.IsValid(json.Span) : IsValid(json.Span);
+            return isUnicode ? JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = MaximumDepth }) : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
 
     /// <summary>Whether the bytes are one JSON value, with only valid Unicode in it.</summary>
     public static bool IsValid(ReadOnlySpan<byte> json)

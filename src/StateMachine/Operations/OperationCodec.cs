@@ -39,6 +39,7 @@ internal enum OperationKind : byte
     DefineIndex = 150,
     StepIndex = 151,
     WidenIndexes = 152,
+    FillIndex = 153,
 }
 
 /// <summary>
@@ -88,6 +89,7 @@ internal static class OperationCodec
             OperationKind.DefineIndex => Operation.DefineIndex.Read(ref reader),
             OperationKind.StepIndex => Operation.StepIndex.Read(ref reader),
             OperationKind.WidenIndexes => new Operation.WidenIndexes(reader.ReadTable()),
+            OperationKind.FillIndex => Operation.FillIndex.Read(ref reader),
             _ => Unknown(ref reader),
         };
 

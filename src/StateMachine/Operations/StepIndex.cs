@@ -101,43 +101,23 @@ public abstract partial record Operation
         /// </summary>
         internal TableIndex Build(Overlay rows, TableIndex index)
         {
-            // The new entries, each with the key of its row.
-            var entries = new OrderedDictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>(KeysByBytes.Instance);
             foreach (var key in Keys)
             {
-                if (rows.Find(Table, key.Span) is not { } row || index.EntryOf(key.Span, row.Value) is not { } entry)
-                {
-                    continue;
-                }
-
-                // In a unique index, rows with the same values have the same entry. The holder is the key of the row
-                // that has it already, from this step or in the index. If there is none, it is this row's key.
-                if (!entries.TryGetValue(entry, out var holder))
-                {
-                    holder = index.IsUnique ? rows.Find(index.Entries, entry)?.Value ?? key : key;
-                }
-
-                // A stored entry may be stale, so check that the other row still has those values.
-                var isHeldByOtherRow = !holder.Span.SequenceEqual(key.Span);
-                if (isHeldByOtherRow && index.IsEntryOf(entry, rows.Find(Table, holder.Span)))
-                {
-                    var failed = index.Fail("two rows have the same values");
-                    return failed with { Duplicates = [holder.ToArray(), key.ToArray()] };
-                }
-
-                entries[entry] = key;
+                rows.Expect(Table, key.Span);
             }
 
-            // Store the entries only after all rows have passed. DefineIndex runs this step in the revision that
-            // creates the index, and an index that fails there must leave no entry behind.
-            foreach (var (entry, key) in entries)
+            List<IndexEntry> entries = [];
+            foreach (var key in Keys)
             {
-                rows.Put(index.Entries, entry.Span, contentType: null, key);
+                if (rows.Find(Table, key.Span) is { } row && index.EntryOf(key.Span, row.Value) is { } entry)
+                {
+                    entries.Add(new IndexEntry(entry, key));
+                }
             }
 
-            if (IsLast)
+            if (index.Add(rows, Table, [.. entries], IsLast) is { State: not IndexState.Building } ended)
             {
-                return index with { State = IndexState.Ready, Next = default };
+                return ended;
             }
 
             // The next step starts just after the last key: at that key with a zero byte appended.

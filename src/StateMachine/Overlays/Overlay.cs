@@ -72,6 +72,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Why the transaction failed; null if it has not.</summary>
     public OperationFailure? Failure { get; private set; }
 
+    /// <inheritdoc cref="IRowChanges.Expect"/>
+    public void Expect(string table, ReadOnlySpan<byte> key) => rows.Expect(Utf8(table), key);
+
     public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
         FindTouched(table, key) is { } touched ? touched.Metadata : rows.Find(Utf8(table), key);
 

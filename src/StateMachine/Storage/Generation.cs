@@ -30,7 +30,7 @@ internal sealed class Generation : IDisposable
         _changes = new RowChanges(database, _batch, Memory, _sizes, floor, cleared, start.Revision);
         Counts = new CountIndex(database, start.Revision);
         _outcomes = new OutcomeRecords(database, _batch, Memory);
-        Application = new EntryApplication(_changes, _outcomes);
+        Application = new EntryApplication(_changes, _outcomes, start.Revision);
         _accessChangesAtFlush = AccessChanges;
     }
 

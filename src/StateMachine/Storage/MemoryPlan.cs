@@ -72,6 +72,9 @@ public sealed record MemoryPlan(long Heap)
     /// </summary>
     public long SweepMarks => Math.Min(Heap / 512, 8 * MiB);
 
+    /// <summary>One sorted run of an index's entries. A build takes up to three times as much.</summary>
+    public long IndexRun => Math.Min(Heap / 256, 4 * MiB);
+
     /// <summary>How far a connection from another node reads ahead.</summary>
     public long PeerReadAhead => Math.Clamp(Heap >> 12, 64 << 10, MiB);
 

@@ -82,6 +82,9 @@ public sealed partial class RowStore : IStateMachine
 
     public int IndexCountOf(string table) => Volatile.Read(ref _generation).Application.IndexCountOf(table);
 
+    public Indexes.OutdatedEntries? OutdatedEntriesOf(long index) =>
+        Volatile.Read(ref _generation).Application.OutdatedEntriesOf(index);
+
     public SiteRevisions SiteRevisions => Volatile.Read(ref _generation).SiteRevisions;
 
     public ConflictCounts Conflicts => Volatile.Read(ref _generation).Application.Conflicts;

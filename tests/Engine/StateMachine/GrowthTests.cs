@@ -29,6 +29,7 @@ public sealed class GrowthTests
             { false, new Operation.DefineIndex("t", "i", [], IsUnique: false) },
             { true, new Operation.StepIndex("t", 1, StaleAt: 0, [_key], IsLast: true) },
             { false, new Operation.StepIndex("t", 1, StaleAt: 2, [_key], IsLast: true) },
+            { true, new Operation.FillIndex("t", 1, ReadAt: 1, [new(_key, _key)], IsLast: true) },
             { false, new Operation.WidenIndexes("t") },
             { false, new Operation.RenewExpiry(1) },
             { false, new Operation.TrimLease(1, 1, 0, [new RowName("kv", _key)]) },

@@ -10,8 +10,9 @@ namespace RaftCluster.Node.Api;
 /// The leader's background loop for secondary indexes. An index has one entry for each row of its table. The loop does
 /// two jobs, in short steps that each go through the Raft log, so that another write waits for one step at most.
 /// <para>
-/// A build adds the entries of the rows that existed before the index. Its progress is stored in the index
-/// (<c>Next</c>), so a new leader continues it.
+/// A build adds the entries of the rows that existed before the index. It is a <see cref="SortedBuild"/> where
+/// possible. Otherwise it takes the rows in the order of their keys, which needs no memory, no file and no new state
+/// version, and stores its progress in the index (<c>Next</c>).
 /// </para>
 /// <para>
 /// A sweep removes stale entries. A large range delete removes its rows at once, leaves their entries behind, and
@@ -24,6 +25,8 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     /// <summary>A write may wait for a step on the leader, and again on a follower, so steps are short.</summary>
     public const int KeysPerStep = 125;
 
+    private const int MaxSortedBuilds = 2;
+
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -32,6 +35,10 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
 
     // The sweeps in progress, by the id of their index.
     private Dictionary<long, Sweep> _sweeps = [];
+
+    // The sorted builds likewise, and the indexes whose sort has failed, or has met a low disk.
+    private readonly Dictionary<long, SortedBuild> _sorted = [];
+    private readonly HashSet<long> _unsorted = [];
 
     public void Start() =>
         _running = WhileLeading.RunAsync(
@@ -48,15 +55,23 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     {
         var hasProgress = false;
         Dictionary<long, Sweep> sweeps = [];
-        foreach (var (table, index) in FindUnfinished())
+        var unfinished = FindUnfinished();
+        KeepBuilds([.. from each in unfinished where each.Index.State == IndexState.Building select each.Index.Id]);
+        foreach (var (table, index) in unfinished)
         {
             var name = $"{index.Name} of {table}";
             try
             {
-                hasProgress |= !_failures.IsPaused(name) && await StepAsync(table, index, sweeps, cancellation);
+                if (!_failures.IsPaused(name))
+                {
+                    hasProgress |= SortedBuildOf(table, index) is { } build
+                        ? await StepAsync(build, index, cancellation)
+                        : await StepAsync(table, index, sweeps, cancellation);
+                }
             }
             catch (Exception failure) when (TaskFailures.IsContained(failure))
             {
+                StopSorting(index.Id);
                 _ = _failures.Report(name, failure);
             }
         }
@@ -69,6 +84,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     {
         await _stopping.CancelAsync();
         await _running;
+        KeepBuilds([]);
         _stopping.Dispose();
     }
 
@@ -77,9 +93,79 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     private async Task RunAsync(CancellationToken cancellation)
     {
         using var timer = new PeriodicTimer(_interval, node.Time);
-        while (await StepAsync(cancellation) || await timer.WaitForNextTickAsync(cancellation))
+        try
         {
-            cancellation.ThrowIfCancellationRequested();
+            while (await StepAsync(cancellation) || await timer.WaitForNextTickAsync(cancellation))
+            {
+                cancellation.ThrowIfCancellationRequested();
+            }
+        }
+        finally
+        {
+            KeepBuilds([]);
+        }
+    }
+
+    private void KeepBuilds(long[] indexes)
+    {
+        _sorted.Keys.Except(indexes).ToList().ForEach(StopSorting);
+        _unsorted.IntersectWith(indexes);
+    }
+
+    private void StopSorting(long index)
+    {
+        if (_sorted.Remove(index, out var build))
+        {
+            build.Dispose();
+            _unsorted.Add(index);
+        }
+    }
+
+    private SortedBuild? SortedBuildOf(string table, TableIndex index)
+    {
+        if (DiskSpaceChecks.IsLow(node))
+        {
+            // The sort's file may be what fills the disk.
+            StopSorting(index.Id);
+        }
+        else if (
+            index.State == IndexState.Building
+            && _sorted.Count < MaxSortedBuilds
+            && !_sorted.ContainsKey(index.Id)
+            && !_unsorted.Contains(index.Id)
+            && Writable.At(node.Consensus.StateVersion).SortedBuilds
+        )
+        {
+            _sorted[index.Id] = new SortedBuild(node, table, index.Next);
+        }
+
+        return _sorted.GetValueOrDefault(index.Id);
+    }
+
+    private async Task<bool> StepAsync(SortedBuild build, TableIndex index, CancellationToken cancellation)
+    {
+        var step = await ReadAsync(() => build.NextStep(index.Id), cancellation);
+        if (step is not null && !await ProposeAsync(step, cancellation))
+        {
+            return false;
+        }
+
+        build.Advance();
+        return true;
+    }
+
+    /// <summary>Runs on a thread for long reads: even the first row may follow any number of removed ones.</summary>
+    private async Task<T> ReadAsync<T>(Func<T> read, CancellationToken cancellation)
+    {
+        var pace = new Pace(node.LongReads);
+        await pace.YieldAsync(cancellation);
+        try
+        {
+            return read();
+        }
+        finally
+        {
+            await pace.EndAsync();
         }
     }
 
@@ -90,22 +176,14 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         CancellationToken cancellation
     )
     {
-        // Move to a thread for long reads at once: even the first row may follow any number of removed ones.
-        var pace = new Pace(node.LongReads);
-        await pace.YieldAsync(cancellation);
         var sweep = _sweeps.GetValueOrDefault(index.Id) ?? new Sweep(index.StaleAt, Next: default);
-        Operation.StepIndex step;
-        try
-        {
-            step =
+        var step = await ReadAsync(
+            () =>
                 index.State == IndexState.Building
                     ? NextBuildStep(table, index)
-                    : NextSweepStep(table, index, ref sweep);
-        }
-        finally
-        {
-            await pace.EndAsync();
-        }
+                    : NextSweepStep(table, index, ref sweep),
+            cancellation
+        );
 
         // A step of a sweep that has found nothing to remove needs no log entry, unless it ends the sweep.
         var isDone = step is { Keys.IsEmpty: true, IsLast: false } || await ProposeAsync(step, cancellation);
@@ -184,7 +262,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     /// <summary>
     /// Proposes a step, and returns whether it was applied. A build's steps fail while a disk is low.
     /// </summary>
-    private async Task<bool> ProposeAsync(Operation.StepIndex step, CancellationToken cancellation)
+    private async Task<bool> ProposeAsync(Operation step, CancellationToken cancellation)
     {
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of(step));
         return DiskSpaceChecks.Reject(node, transaction) is null

@@ -1,0 +1,156 @@
+using System.Buffers;
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// An external merge sort of an index's entries. Sorted runs go to one file, which is unlinked at once, so that a
+/// crash leaves nothing behind. Its calls throw what files throw.
+/// </summary>
+/// <param name="folder">Where the file is created, if the entries exceed one run.</param>
+/// <param name="runBytes">The memory for one run, and later for reading ahead in all of them.</param>
+internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
+{
+    // A record has the lengths of the entry's two keys, their checksum, and then those keys.
+    private const int HeaderLength = 3 * sizeof(int);
+    private const int FileBufferBytes = 64 << 10;
+
+    private static readonly Comparer<IEnumerator<IndexEntry>> _byCurrent = Comparer<IEnumerator<IndexEntry>>.Create(
+        static (one, other) =>
+            one.Current.Key.Span.SequenceCompareTo(other.Current.Key.Span) is not 0 and var order
+                ? order
+                : one.Current.Row.Span.SequenceCompareTo(other.Current.Row.Span)
+    );
+
+    private readonly ArrayBufferWriter<byte> _records = new();
+    private readonly List<int> _offsets = [];
+    private readonly List<(long Start, long End)> _runs = [];
+    private FileStream? _file;
+
+    /// <summary>Adds an entry. Rows must come in the order of their keys, which equal entries then keep.</summary>
+    public void Add(IndexEntry entry)
+    {
+        if (_offsets.Count > 0 && _records.WrittenCount + HeaderLength + entry.Length > runBytes)
+        {
+            Spill();
+        }
+
+        _offsets.Add(_records.WrittenCount);
+        _records.Write(MemoryMarshal.AsBytes<int>([entry.Key.Length, entry.Row.Length, ChecksumOf(entry)]));
+        _records.Write(entry.Key.Span);
+        _records.Write(entry.Row.Span);
+    }
+
+    /// <summary>Returns all entries in order. None may be added afterwards.</summary>
+    public IEnumerable<IndexEntry> Merge()
+    {
+        SortRun();
+        var heads = new PriorityQueue<IEnumerator<IndexEntry>, IEnumerator<IndexEntry>>(_byCurrent);
+        var inMemory = _offsets.Select(offset => EntryIn(_records.WrittenMemory[offset..]));
+        foreach (var run in _runs.Select(ReadRun).Append(inMemory).Select(static run => run.GetEnumerator()))
+        {
+            if (run.MoveNext())
+            {
+                heads.Enqueue(run, run);
+            }
+        }
+
+        while (heads.TryDequeue(out var first, out _))
+        {
+            yield return first.Current;
+            while (first.MoveNext())
+            {
+                first = heads.EnqueueDequeue(first, first);
+                yield return first.Current;
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        try
+        {
+            _file?.Dispose();
+        }
+        catch (IOException)
+        {
+            // After a failed write, closing tries again to write bytes that nobody needs.
+        }
+    }
+
+    private static ReadOnlySpan<byte> KeyIn(ReadOnlySpan<byte> record) =>
+        record.Slice(HeaderLength, BitConverter.ToInt32(record));
+
+    private static int ChecksumOf(IndexEntry entry) =>
+        (int)((31 * XxHash3.HashToUInt64(entry.Key.Span)) + XxHash3.HashToUInt64(entry.Row.Span));
+
+    private static int LengthOf(ReadOnlySpan<byte> record) =>
+        HeaderLength + BitConverter.ToInt32(record) + BitConverter.ToInt32(record[sizeof(int)..]);
+
+    private static IndexEntry EntryIn(ReadOnlyMemory<byte> record)
+    {
+        var keyEnd = HeaderLength + KeyIn(record.Span).Length;
+        return new IndexEntry(record[HeaderLength..keyEnd], record[keyEnd..LengthOf(record.Span)]);
+    }
+
+    private void SortRun() =>
+        _offsets.Sort(
+            (one, other) =>
+            {
+                var records = _records.WrittenSpan;
+                var order = KeyIn(records[one..]).SequenceCompareTo(KeyIn(records[other..]));
+                return order != 0 ? order : one - other;
+            }
+        );
+
+    private void Spill()
+    {
+        if (_file is null)
+        {
+            var path = Path.Combine(folder, "index-sort.tmp");
+            _file = new FileStream(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Delete, FileBufferBytes);
+            File.Delete(path);
+        }
+
+        SortRun();
+        var start = _file.Position;
+        foreach (var offset in _offsets)
+        {
+            var record = _records.WrittenSpan[offset..];
+            _file.Write(record[..LengthOf(record)]);
+        }
+
+        _file.Flush();
+        _runs.Add((start, _file.Position));
+        _records.ResetWrittenCount();
+        _offsets.Clear();
+    }
+
+    private IEnumerable<IndexEntry> ReadRun((long Start, long End) run)
+    {
+        var readAhead = Math.Clamp(runBytes / _runs.Count, HeaderLength, FileBufferBytes);
+        var block = ReadOnlyMemory<byte>.Empty;
+        for (var at = run.Start; at < run.End; )
+        {
+            var length = block.Length < HeaderLength ? HeaderLength : LengthOf(block.Span);
+            if (length > block.Length)
+            {
+                // The caller may still hold entries of the last block.
+                var next = new byte[Math.Max(length, readAhead)];
+                block = next.AsMemory(0, RandomAccess.Read(_file!.SafeFileHandle, next, at));
+                Expect.That(block.Length >= length, "a file keeps what was written to it");
+                continue;
+            }
+
+            var entry = EntryIn(block);
+            var checksum = BitConverter.ToInt32(block.Span[(HeaderLength - sizeof(int))..]);
+            Expect.That(checksum == ChecksumOf(entry), "a file keeps what was written to it");
+            yield return entry;
+            block = block[length..];
+            at += length;
+        }
+    }
+}

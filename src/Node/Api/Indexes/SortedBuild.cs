@@ -1,0 +1,105 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// The leader's side of one index's build: it reads all rows, sorts their entries, and hands those out in steps. It
+/// holds no view and no history between steps. A new leader sorts again, and skips what the index has.
+/// </summary>
+/// <param name="node">This node, which leads.</param>
+/// <param name="table">The table of the rows.</param>
+/// <param name="start">The rows before this key have their entries.</param>
+internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemory<byte> start) : IDisposable
+{
+    /// <summary>Other writes wait while a step is applied.</summary>
+    public const int EntriesPerStep = 1000;
+
+    private const int BytesPerStep = 256 << 10;
+
+    private readonly EntrySorter _sorter = new(node.Options.Data, (int)node.Budgets.Plan.IndexRun);
+    private readonly long _begunAt = node.Store.Applied.Revision;
+    private ReadOnlyMemory<byte> _nextRow = start;
+
+    // Null while rows are being read.
+    private IEnumerator<IndexEntry>? _sorted;
+    private Operation.FillIndex? _step;
+
+    /// <summary>Does a short piece of work. It returns the same step until <see cref="Advance"/>.</summary>
+    /// <returns>The step to propose; null if this piece needs none.</returns>
+    public Operation.FillIndex? NextStep(long id)
+    {
+        // The columns must come from the view of the rows, because they can become nullable.
+        using var rows = node.Store.Read();
+        if (TableIndex.Of(rows, table, rows.Position.Revision).FirstOrDefault(each => each.Id == id) is not { } index)
+        {
+            return null;
+        }
+
+        _sorted ??= ReadRows(rows, index) ? _sorter.Merge().GetEnumerator() : null;
+        return _step ??= _sorted is null ? null : TakeEntries(rows, index, _sorted);
+    }
+
+    public void Advance() => _step = null;
+
+    public void Dispose()
+    {
+        _sorted?.Dispose();
+        _sorter.Dispose();
+    }
+
+    /// <summary>Gives the sorter the next rows, and returns whether they were the last.</summary>
+    private bool ReadRows(IRowReader rows, TableIndex index)
+    {
+        var bytes = 0L;
+        foreach (var row in rows.Range(table, new KeyRange(_nextRow, End: default), rows.Position.Revision))
+        {
+            if (bytes >= Operation.StepIndex.MaxBytes)
+            {
+                _nextRow = row.Key;
+                return false;
+            }
+
+            bytes += IRowMeter.BytesPerKey + row.Key.Length + row.Value.Length;
+            if (index.EntryOf(row.Key.Span, row.Value) is { } entry)
+            {
+                _sorter.Add(new IndexEntry(entry, row.Key));
+            }
+        }
+
+        return true;
+    }
+
+    private Operation.FillIndex? TakeEntries(IRowReader rows, TableIndex index, IEnumerator<IndexEntry> sorted)
+    {
+        var revision = rows.Position.Revision;
+        var outdated = node.Store.OutdatedEntriesOf(index.Id);
+        var entries = new List<IndexEntry>(EntriesPerStep);
+
+        // Applying the step may have to read each row again, so long rows make short steps.
+        var size = rows.SizeOf(table);
+        var max = Math.Min(1 + (Operation.StepIndex.MaxBytes * (size.Rows + 1) / (size.Bytes + 1)), EntriesPerStep);
+        for (var (taken, bytes) = (0, 0); taken < max && bytes < BytesPerStep; taken++)
+        {
+            if (!sorted.MoveNext())
+            {
+                return new(table, index.Id, revision, [.. entries], IsLast: true);
+            }
+
+            var (key, row) = sorted.Current;
+            bytes += sorted.Current.Length;
+
+            // An earlier leader has added entries in this order, so the first missing one ends the search for them.
+            var isAdded =
+                entries.Count == 0
+                && rows.Get(index.Entries, key.Span, revision)?.Value.Span.SequenceEqual(row.Span) == true;
+            var isUnchanged = outdated?.IsUnchanged(key.Span, _begunAt) == true;
+            if (!isAdded && (isUnchanged || index.IsEntryOf(key.Span, rows.Get(table, row.Span, revision))))
+            {
+                entries.Add(sorted.Current);
+            }
+        }
+
+        return entries.Count == 0 ? null : new(table, index.Id, revision, [.. entries], IsLast: false);
+    }
+}

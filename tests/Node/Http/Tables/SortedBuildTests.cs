@@ -1,0 +1,133 @@
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Indexes;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Node.Http;
+
+public sealed class SortedBuildTests
+{
+    private const int Rows = 3500;
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
+    public async Task Build_misses_no_write_before_or_after_the_leader_reads(int seed)
+    {
+        var random = new Random(seed);
+        using var files = new TemporaryFolder();
+        await using var node = await StartAsync(unique: seed % 2 == 0);
+        await using var builder = new IndexBuilder(node.Services);
+        var (step, fresh) = (0, Rows);
+
+        do
+        {
+            await WriteAsync();
+            node.Consensus.BeforeProposal = async () =>
+            {
+                await WriteAsync();
+                if (++step == seed)
+                {
+                    // Like a restart, this loses what the store knew of those writes.
+                    node.Store.Checkpoint(files.Sub("copy"));
+                    node.Consensus.SwitchTo(files.Sub("copy"));
+                }
+            };
+        } while (await builder.StepAsync(Cancellation));
+
+        await node.AssertVerifiedAsync("u");
+
+        async Task WriteAsync()
+        {
+            node.Consensus.BeforeProposal = null;
+            for (var write = 0; write < 10; write++)
+            {
+                await node.RowAsync($"r{random.Next(Rows):d4}", $$"""{"u":"{{++fresh}}"}""");
+                await node.SendAsync("DELETE", $"/v1/tables/t/rows/r{random.Next(Rows):d4}");
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Step_adds_no_entry_for_a_row_that_a_large_delete_has_removed()
+    {
+        await using var node = await StartAsync(unique: true);
+        await using var builder = new IndexBuilder(node.Services);
+        node.Consensus.BeforeProposal = async () =>
+        {
+            node.Consensus.BeforeProposal = null;
+            await node.SendAsync("DELETE", "/v1/tables/t/rows?start=r0001");
+        };
+
+        await builder.StepAsync(Cancellation);
+
+        Assert.Equal(1, await EntriesAsync(node));
+    }
+
+    [Fact]
+    public async Task Build_continues_after_an_upgrade_and_under_a_new_leader()
+    {
+        await using var node = await StartAsync(unique: true);
+        await using var first = new IndexBuilder(node.Services);
+        node.Consensus.StateVersion = EntryFormats.OfIndexes;
+        await first.StepAsync(Cancellation);
+        node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
+        await first.StepAsync(Cancellation);
+        Assert.Equal(IndexBuilder.KeysPerStep + SortedBuild.EntriesPerStep, await EntriesAsync(node));
+        var revision = node.Store.Applied.Revision;
+
+        await node.FinishAsync();
+
+        Assert.Equal(revision + 3, node.Store.Applied.Revision);
+        await node.AssertVerifiedAsync("u");
+    }
+
+    [Theory, InlineData(5), InlineData(SortedBuild.EntriesPerStep - 1)]
+    public async Task Duplicates_in_one_step_or_in_two_fail_the_build(int value)
+    {
+        await using var node = await StartAsync(unique: true);
+        await node.SendAsync("DELETE", "/v1/tables/t/indexes/u");
+        await node.RowAsync("z", $$"""{"u":"{{value:d4}}"}""");
+        await node.IndexAsync("u", unique: true, "u");
+
+        await node.FinishAsync();
+
+        var duplicates = (await node.StateAsync("u")).GetProperty("duplicates").GetRawText();
+        Assert.Equal($"""["r{Rows - value:d4}","z"]""", duplicates);
+    }
+
+    [Theory, InlineData(50), InlineData(5000), InlineData(1 << 20)]
+    public void Sorter_merges_any_number_of_runs_and_leaves_no_file(int runBytes)
+    {
+        var random = new Random(runBytes);
+        using var folder = new TemporaryFolder();
+        using var sorter = new EntrySorter(folder.Path, runBytes);
+        var entries = Enumerable
+            .Range(0, 2000)
+            .Select(at => new IndexEntry(
+                random.GetItems<byte>([0, 255], random.Next(1, 60)),
+                new[] { (byte)(at >> 8), (byte)at }
+            ))
+            .ToList();
+
+        entries.ForEach(sorter.Add);
+
+        Assert.Equal(entries.Select(TextOf).Order(StringComparer.Ordinal), sorter.Merge().ToList().Select(TextOf));
+        Assert.Empty(Directory.GetFiles(folder.Path));
+
+        static string TextOf(IndexEntry entry) =>
+            $"{Convert.ToHexString(entry.Key.Span)} {Convert.ToHexString(entry.Row.Span)}";
+    }
+
+    private static async Task<int> EntriesAsync(TestNode node) =>
+        (await node.StateAsync("u")).GetProperty("rows").GetInt32();
+
+    private static async Task<TestNode> StartAsync(bool unique)
+    {
+        var node = await IndexedTable.StartAsync();
+        node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
+        await node.FillAsync("r", Rows, at => $$"""{"u":"{{(Rows - at) % Rows:d4}}"}""");
+        Assert.Equal("building", (await node.IndexAsync("u", unique, "u")).Json.State());
+        return node;
+    }
+}
