@@ -157,27 +157,34 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private async IAsyncEnumerable<ImportedRow> WriteBatchesAndYieldRejected(IAsyncEnumerable<ImportedRow> rows)
     {
         await using var next = rows.GetAsyncEnumerator();
-        for (var hasMore = true; hasMore; )
+        var hasMore = true;
+        for (var batch = await ReadBatchAsync(); batch.Count > 0; )
         {
-            var batch = new List<ImportedRow>();
-            for (
-                var bytes = 0;
-                batch.Count < BatchRows && bytes < BatchBytes && (hasMore = await next.MoveNextAsync());
+            await Task.WhenAll(_inFlight.Values);
+            var writing = _fatal is null ? TryWriteBatchAsync(batch) : Task.FromResult(true);
 
-            )
+            // A checked file is read on while the cluster writes. A pipe's next row may end the import, which must not
+            // happen before the rows in front of it are written.
+            var reading = total is null ? null : ReadBatchAsync();
+            await (reading ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            foreach (var row in await writing ? [] : batch)
             {
-                batch.Add(next.Current);
+                yield return row;
+            }
+
+            batch = await (reading ?? ReadBatchAsync());
+        }
+
+        async Task<List<ImportedRow>> ReadBatchAsync()
+        {
+            var (read, bytes) = (new List<ImportedRow>(), 0);
+            while (hasMore && read.Count < BatchRows && bytes < BatchBytes && (hasMore = await next.MoveNextAsync()))
+            {
+                read.Add(next.Current);
                 bytes += next.Current.Key.Length + next.Current.Value.Length;
             }
 
-            await Task.WhenAll(_inFlight.Values);
-            if (batch.Count > 0 && _fatal is null && !await TryWriteBatchAsync(batch))
-            {
-                foreach (var row in batch)
-                {
-                    yield return row;
-                }
-            }
+            return read;
         }
     }
 

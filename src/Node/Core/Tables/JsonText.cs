@@ -17,6 +17,10 @@ internal static class JsonText
     /// <summary>The length of an escaped UTF-16 code unit: a backslash, <c>u</c> and four hex digits.</summary>
     private const int EscapeLength = 6;
 
+    // A writer and its buffer are several times as large as most rows.
+    [ThreadStatic]
+    private static (ArrayBufferWriter<byte>? Text, Utf8JsonWriter? Json) _spare;
+
     /// <summary>The writer options for that form.</summary>
     public static JsonWriterOptions Options { get; } =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
@@ -114,12 +118,19 @@ internal static class JsonText
     /// <summary>Returns the bytes that <paramref name="write"/> writes.</summary>
     public static byte[] Write(Action<Utf8JsonWriter> write)
     {
-        var text = new ArrayBufferWriter<byte>(256);
-        using (var json = new Utf8JsonWriter(text, Options))
+        var text = _spare.Text ?? new ArrayBufferWriter<byte>(256);
+        var json = _spare.Json ?? new Utf8JsonWriter(text, Options);
+        _spare = default;
+        write(json);
+        json.Flush();
+        var written = text.WrittenSpan.ToArray();
+        if (text.Capacity <= SegmentBytes)
         {
-            write(json);
+            text.ResetWrittenCount();
+            json.Reset();
+            _spare = (text, json);
         }
 
-        return text.WrittenSpan.ToArray();
+        return written;
     }
 }

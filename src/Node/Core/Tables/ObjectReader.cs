@@ -21,7 +21,7 @@ internal sealed class ObjectReader
     private readonly JsonElement _json;
 
     // The names that the caller has read or tried to read, whether or not the object has them.
-    private readonly List<string> _requestedNames = [];
+    private readonly List<string> _requestedNames = new(capacity: 8);
     private readonly bool _inTextOrder;
 
     // How many of the requested members were present.

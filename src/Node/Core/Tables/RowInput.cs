@@ -37,9 +37,12 @@ internal static class RowInput
 
         // The caller's value for each column, by the column's index. An omitted one stays Undefined.
         var specified = new JsonElement[definition.Columns.Length];
+        var at = -1;
         foreach (var member in json.EnumerateObject())
         {
-            var at = definition.IndexOf(member.Name);
+            // Most rows have the definition's order, and need no string for a name.
+            var isNext = at + 1 < specified.Length && member.NameEquals(definition.Columns[at + 1].Utf8Name);
+            at = isNext ? at + 1 : definition.IndexOf(member.Name);
             if (at < 0)
             {
                 return definition.UnknownColumn(member.Name);

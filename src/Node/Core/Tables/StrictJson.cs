@@ -109,19 +109,18 @@ internal static class StrictJson
     /// <summary>Tracks the current path, and the member names seen in each enclosing object.</summary>
     private sealed class PathTracker
     {
-        private readonly Stack<Level> _levels = new();
-
-        /// <summary>The name sets of finished objects, for reuse.</summary>
-        private readonly Stack<HashSet<string>> _spare = new();
+        // The levels from _depth on have ended, and are used again.
+        private readonly List<Level> _levels = [];
+        private int _depth;
 
         public string Path
         {
             get
             {
                 var path = "";
-                foreach (var level in _levels.Reverse())
+                foreach (var level in _levels.Take(_depth))
                 {
-                    if (level.Names is null)
+                    if (level.IsArray)
                     {
                         // The level is an array. An error before its first item is reported at index 0.
                         path = JsonPaths.Item(path, Math.Max(0, level.At));
@@ -143,12 +142,10 @@ internal static class StrictJson
             {
                 case JsonTokenType.PropertyName:
                     return VisitName(ref reader);
-                case JsonTokenType.StartObject:
-                    return Begin(_spare.TryPop(out var names) ? names : new HashSet<string>(StringComparer.Ordinal));
-                case JsonTokenType.StartArray:
-                    return Begin(names: null);
+                case JsonTokenType.StartObject or JsonTokenType.StartArray:
+                    return Begin(isArray: reader.TokenType == JsonTokenType.StartArray);
                 case JsonTokenType.EndObject or JsonTokenType.EndArray:
-                    End();
+                    _depth--;
                     return null;
                 case JsonTokenType.String:
                     Count();
@@ -164,31 +161,41 @@ internal static class StrictJson
             }
         }
 
-        /// <summary>Enters an object, with an empty set for its names, or an array, with null.</summary>
-        private ValidationError? Begin(HashSet<string>? names)
+        private ValidationError? Begin(bool isArray)
         {
             Count();
-            if (_levels.Count == MaximumDepth)
+            if (_depth == MaximumDepth)
             {
                 return new ValidationError(Path, $"nests deeper than {MaximumDepth} objects and arrays");
             }
 
-            _levels.Push(new Level(names));
-            return null;
-        }
-
-        private void End()
-        {
-            if (_levels.Pop().Names is { } names)
+            if (_depth == _levels.Count)
             {
-                names.Clear();
-                _spare.Push(names);
+                _levels.Add(new Level());
             }
+
+            var level = _levels[_depth++];
+            (level.IsArray, level.Name, level.At) = (isArray, null, -1);
+            return null;
         }
 
         private ValidationError? VisitName(ref Utf8JsonReader reader)
         {
-            var level = _levels.Peek();
+            var level = _levels[_depth - 1];
+            var (names, at) = (level.Names, level.At + 1);
+
+            // The objects of a list mostly repeat the names of the one before, which are known to differ.
+            if (at < names.Count && !reader.ValueIsEscaped && Ascii.Equals(reader.ValueSpan, names.GetAt(at).Key))
+            {
+                level.Name = names.GetAt(at).Key;
+                return null;
+            }
+
+            while (names.Count > at)
+            {
+                names.RemoveAt(names.Count - 1);
+            }
+
             if (!IsText(ref reader, out var name))
             {
                 return new ValidationError(
@@ -198,17 +205,17 @@ internal static class StrictJson
             }
 
             level.Name = name;
-            return level.Names!.Add(name) ? null : new ValidationError(Path, "is there twice");
+            return names.TryAdd(name, true) ? null : new ValidationError(Path, "is there twice");
         }
 
         /// <summary>
-        /// Advances the index of the innermost level to the value that starts now. Only arrays use it.
+        /// Advances the index of the innermost level to the value that starts now.
         /// </summary>
         private void Count()
         {
-            if (_levels.TryPeek(out var level))
+            if (_depth > 0)
             {
-                level.At++;
+                _levels[_depth - 1].At++;
             }
         }
 
@@ -263,15 +270,17 @@ internal static class StrictJson
             : $"is a number beyond bounds: its exponent is at most {LargestExponent}, and at least -{LargestExponent}";
     }
 
-    private sealed class Level(HashSet<string>? names)
+    private sealed class Level
     {
-        /// <summary>The names so far; null in an array.</summary>
-        public HashSet<string>? Names => names;
+        public bool IsArray { get; set; }
+
+        /// <summary>The set of names so far, followed by the remaining ones of the last object at this depth.</summary>
+        public OrderedDictionary<string, bool> Names => field ??= [];
 
         /// <summary>The member that is being read.</summary>
         public string? Name { get; set; }
 
-        /// <summary>The index of the item that is being read; -1 before the first.</summary>
-        public int At { get; set; } = -1;
+        /// <summary>The index of the value that is being read; -1 before the first.</summary>
+        public int At { get; set; }
     }
 }
