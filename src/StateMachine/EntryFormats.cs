@@ -54,6 +54,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.FillIndex"/>.</summary>
     public const byte OfSortedBuilds = 8;
 
+    /// <summary>The oldest format in which a clear of a table's last rows clears its indexes too.</summary>
+    public const byte OfEmptiedIndexes = 8;
+
     /// <summary>The oldest format that has the leases of etcd's API, whose ids a client may choose.</summary>
     public const byte OfChosenLeases = 4;
 

@@ -38,9 +38,12 @@ public interface IRowReader : IDisposable
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false);
 
-    /// <summary>The same without the rows that <paramref name="skips"/> names, which are not even copied.</summary>
-    IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending, RowPredicate skips) =>
-        Range(table, range, revision, descending).Where(row => !skips(row.Key.Span, row.Value.Span));
+    /// <summary>
+    /// The same for a list. It leaves out the rows that <paramref name="skips"/> names, without copying them. It may
+    /// jump over removed rows, so its cost says nothing about that of applying a transaction.
+    /// </summary>
+    IEnumerable<Row> List(string table, KeyRange range, long revision, bool descending, RowPredicate? skips = null) =>
+        Range(table, range, revision, descending).Where(row => skips?.Invoke(row.Key.Span, row.Value.Span) != true);
 
     /// <summary>Counts the rows of a range as they stood at a revision, one by one.</summary>
     long Count(string table, KeyRange range, long revision);

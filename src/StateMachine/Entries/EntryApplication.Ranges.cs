@@ -67,11 +67,21 @@ internal sealed partial class EntryApplication
         // Known is the range's size at an earlier revision, so that its rows need not all be counted now.
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
         Commit(ref position, overlay, size.Rows > 0 ? new RangeRemoval(table, range, size) : null);
+
+        // All entries of an empty table are stale, so they can go at once too, and reads need not wait for a sweep.
+        if (_entryFormat >= EntryFormats.OfEmptiedIndexes && size.Rows > 0 && _rows.SizeOf(table).Rows == 0)
+        {
+            foreach (var index in _indexed.Of(table))
+            {
+                _indexed.Abandoned.Enqueue(index.Entries);
+            }
+        }
+
         return WithRangeResult(first, position.Revision, size.Rows);
     }
 
     /// <summary>
-    /// Empties the secondary indexes that the last transaction has dropped, or has marked as failed. The entries of
+    /// Empties the secondary indexes that the last transaction has dropped, failed or left without rows. The entries of
     /// each index are a system table. A revision can clear only one range, so each index gets its own revision.
     /// </summary>
     private void ClearAbandonedEntries(ref AppliedPosition position)

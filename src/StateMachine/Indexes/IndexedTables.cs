@@ -28,8 +28,8 @@ internal sealed class IndexedTables
     public bool Any => _tables.Count > 0;
 
     /// <summary>
-    /// The system tables with the entries of indexes that were just dropped or have failed. <c>EntryApplication</c>
-    /// empties them after the transaction.
+    /// The system tables with the entries of indexes that were just dropped, have failed or have lost all rows.
+    /// <c>EntryApplication</c> empties them after the transaction.
     /// </summary>
     public Queue<string> Abandoned { get; } = [];
 

@@ -102,7 +102,7 @@ internal sealed class ChangeIterator : IChangeIterator
 
     public ReadOnlySpan<byte> Key => _rowKey.AsSpan(1 + _tableLength, _rowKeyLength - 1 - _tableLength);
 
-    private ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
+    public ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
 
     /// <summary>
     /// Declares which rows the caller needs, so that the other rows of a cleared range can be skipped.

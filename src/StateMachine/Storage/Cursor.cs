@@ -17,7 +17,8 @@ internal sealed unsafe class Cursor : IDisposable
     /// <param name="snapshot">The snapshot to read; 0 for the newest state.</param>
     /// <param name="from">The first key.</param>
     /// <param name="to">The exclusive end; empty for no bound.</param>
-    public Cursor(Database database, Family family, nint snapshot, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    /// <param name="fillsCache">Whether the blocks that it reads stay in RocksDB's cache.</param>
+    public Cursor(Database database, Family family, nint snapshot, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool fillsCache = true)
     {
         _database = database;
         _options = RocksApi.rocksdb_readoptions_create();
@@ -34,6 +35,11 @@ internal sealed unsafe class Cursor : IDisposable
         if (snapshot != 0)
         {
             RocksApi.rocksdb_readoptions_set_snapshot(_options, snapshot);
+        }
+
+        if (!fillsCache)
+        {
+            RocksApi.rocksdb_readoptions_set_fill_cache(_options, 0);
         }
 
         // Delete the files that only this iterator kept alive in the background, not on the reader's thread.

@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// For example, at revision 10, a row last written at 8 is returned as it is. One created at 5 and changed at 12 gets
 /// its earlier version. One created at 11 is skipped, and one removed at 13 comes from the history.
 /// </remarks>
-internal sealed class RangeIterator : IDisposable
+internal sealed class RangeIterator : IRangeIterator
 {
     private readonly ReadView _view;
 
@@ -60,10 +60,8 @@ internal sealed class RangeIterator : IDisposable
         }
     }
 
-    /// <summary>The row's key, without its table; valid until the next move.</summary>
     public ReadOnlySpan<byte> Key => _onCurrent ? RowKey.KeyOf(_current.Key) : _removedRows!.Key;
 
-    /// <summary>The row; valid until the next move.</summary>
     public RowRecord Record
     {
         get
@@ -77,7 +75,6 @@ internal sealed class RangeIterator : IDisposable
         }
     }
 
-    /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
     {
         if (!_started)

@@ -91,6 +91,7 @@ internal sealed partial class RowChanges
         // Older versions would show the hidden rows, so they must not open this store any more.
         UseNewestFormat();
         Cleared = Cleared.With(removed);
+        database.Gaps.OnCleared(from, to, revision);
         // The cache of written rows may have some of the range. Clearing it frees the found row's record too.
         Release();
         _cache.Clear();

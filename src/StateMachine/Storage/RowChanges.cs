@@ -186,6 +186,10 @@ internal sealed partial class RowChanges(
             : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length);
         sizes.Change(RowKey.TableOf(rowKey), growth);
         KeepReplacedVersion(rowKey, after, oldValueLength);
+        if (!_found.Exists)
+        {
+            database.Gaps.OnInserted(rowKey, after.Revision);
+        }
 
         var length = RowRecord.LengthOf(after, contentType, value);
         var fitsBudget = memory.TryReserve(length);

@@ -84,13 +84,30 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return _history.FindAt(rowKey, current, revision) ? RowRecord.Read(_history.Value).ToRow(key) : null;
     }
 
-    public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false) =>
-        Range(table, range, revision, descending, skips: null);
-
-    public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending, RowPredicate? skips)
+    public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false)
     {
         Check(revision);
-        return Scan(table, range, revision, descending, skips);
+        return IsEmpty(range) ? [] : Scan(() => Open(table, range, revision, descending), skips: null);
+    }
+
+    public IEnumerable<Row> List(string table, KeyRange range, long revision, bool descending, RowPredicate? skips)
+    {
+        Check(revision);
+        return IsEmpty(range) ? [] : Scan(OpenList, skips);
+
+        IRangeIterator OpenList()
+        {
+            if (revision < view.Position.Revision)
+            {
+                return Open(table, range, revision, descending);
+            }
+
+            // A search of a large table would push all else out of the cache, and then its own beginning.
+            var isSearch = skips is not null && (descending ? range.Start : range.End).IsEmpty;
+            var fillsCache = !isSearch || SizeOf(table).Bytes < view.Database.Options.BlockCacheBytes / 4;
+            var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
+            return new ListIterator(view, from, to, descending, fillsCache);
+        }
     }
 
     public long Count(string table, KeyRange range, long revision)
@@ -169,15 +186,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     private static bool IsEmpty(KeyRange range) =>
         !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
 
-    private IEnumerable<Row> Scan(string table, KeyRange range, long revision, bool descending, RowPredicate? skips)
+    private IEnumerable<Row> Scan(Func<IRangeIterator> open, RowPredicate? skips)
     {
-        if (IsEmpty(range))
-        {
-            yield break;
-        }
-
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var iterator = Open(table, range, revision, descending);
+        var iterator = open();
         (_iterators ??= []).Add(iterator);
         try
         {

@@ -32,7 +32,7 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
         RowRecord.WriteTombstone(tombstone, range.Revision);
         using var batch = new WriteBatch();
         // Read the newest state (no snapshot), from where the previous step ended.
-        using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To);
+        using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To, fillsCache: false);
         var bytes = 0L;
         var isValid = cursor.First();
         for (rows = 0; isValid && rows < Math.Min(max, MaxRows) && bytes < MaxBytes; isValid = cursor.Next(), rows++)
@@ -46,6 +46,14 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
             // A history key is the row's encoded key, its group, followed by a revision. WriteRevision completes it in
             // the buffer, and returns its length.
             var groupLength = HistoryKey.WriteGroup(ref _historyKey, cursor.Key);
+
+            // The tombstone sorts first, and RocksDB needs no search for a key that follows the last one.
+            database.Put(
+                batch,
+                Family.History,
+                _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, range.Revision)),
+                tombstone
+            );
             if (withVersions)
             {
                 database.Put(
@@ -57,12 +65,6 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
                 bytes += cursor.Value.Length;
             }
 
-            database.Put(
-                batch,
-                Family.History,
-                _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, range.Revision)),
-                tombstone
-            );
             database.Delete(batch, Family.Rows, cursor.Key);
             // Removed keys are sampled, to find the files that are worth rewriting.
             removed.Add(cursor.Key);

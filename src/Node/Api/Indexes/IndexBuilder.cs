@@ -240,7 +240,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         var revision = rows.Position.Revision;
         var stale = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
         var (read, bytes) = (0, 0L);
-        foreach (var entry in rows.Range(index.Entries, new KeyRange(sweep.Next, End: default), revision))
+        foreach (var entry in rows.List(index.Entries, new(sweep.Next, End: default), revision, descending: false))
         {
             if (IsFull(read++, bytes))
             {

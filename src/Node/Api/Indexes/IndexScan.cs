@@ -195,7 +195,7 @@ internal sealed class IndexScan
         var maxEntries = Math.Min(MaxSortedEntries, Math.Sqrt(rows * (query.Limit ?? rows)));
         List<Row> entries = [];
         var bytes = 0;
-        foreach (var entry in view.Range(scan.Table, scan.Entries, revision))
+        foreach (var entry in view.List(scan.Table, scan.Entries, revision, descending: false))
         {
             entries.Add(entry);
             bytes += entry.Key.Length + entry.Value.Length;
@@ -248,7 +248,7 @@ internal sealed class IndexScan
             );
         }
 
-        return view.Range(Table, positions, revision, descending);
+        return view.List(Table, positions, revision, descending);
     }
 
     /// <summary>

@@ -52,22 +52,25 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
     private bool ReadRows(IRowReader rows, TableIndex index)
     {
         var bytes = 0L;
-        foreach (var row in rows.Range(table, new KeyRange(_nextRow, End: default), rows.Position.Revision))
+        var rest = rows.List(table, new(_nextRow, End: default), rows.Position.Revision, descending: false, TryAdd);
+        _nextRow = rest.FirstOrDefault()?.Key ?? default;
+        return _nextRow.IsEmpty;
+
+        bool TryAdd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
         {
             if (bytes >= Operation.StepIndex.MaxBytes)
             {
-                _nextRow = row.Key;
                 return false;
             }
 
-            bytes += IRowMeter.BytesPerKey + row.Key.Length + row.Value.Length;
-            if (index.EntryOf(row.Key.Span, row.Value) is { } entry)
+            bytes += IRowMeter.BytesPerKey + key.Length + value.Length;
+            if (index.EntryOf(key, value.ToArray()) is { } entry)
             {
-                _sorter.Add(new IndexEntry(entry, row.Key));
+                _sorter.Add(new IndexEntry(entry, key.ToArray()));
             }
-        }
 
-        return true;
+            return true;
+        }
     }
 
     private Operation.FillIndex? TakeEntries(IRowReader rows, TableIndex index, IEnumerator<IndexEntry> sorted)

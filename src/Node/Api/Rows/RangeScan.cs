@@ -306,11 +306,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
     private IEnumerable<Row> Read(IRowReader view, KeyRange range, long revision, bool descending) =>
         _index?.Read(view, range, revision, descending)
-        ?? (
-            _filter is null || _form.HidesPasswords
-                ? view.Range(_query.Table, range, revision, descending)
-                : view.Range(_query.Table, range, revision, descending, Skips)
-        );
+        ?? view.List(_query.Table, range, revision, descending, _filter is null || _form.HidesPasswords ? null : Skips);
 
     /// <summary>
     /// The store calls this for each row, and leaves out those for which it returns true. That saves copying the rows

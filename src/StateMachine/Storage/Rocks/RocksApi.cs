@@ -352,6 +352,9 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_readoptions_set_read_tier(nint options, int value);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_fill_cache(nint options, byte value);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_readoptions_set_snapshot(nint options, nint snapshot);
 
     [LibraryImport(Library)]

@@ -206,6 +206,23 @@ public sealed class IndexTests
         await node.AssertVerifiedAsync("u");
     }
 
+    [Theory, InlineData(7, 1100), InlineData(8, 0)]
+    public async Task Delete_of_all_rows_empties_the_index_if_all_nodes_do_that(int format, int entries)
+    {
+        await using var node = await StartAsync();
+        node.Consensus.EntryFormat = format;
+        await node.IndexAsync("u", unique: true, "u");
+        await node.FillAsync("r", 1100, at => $$"""{"u":"{{at}}"}""");
+
+        await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r");
+
+        Assert.Equal(entries, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
+        await node.RowAsync("a", """{"u":"5"}""");
+        Assert.Equal("a", await node.KeysAsync("index=u"));
+        await node.FinishAsync();
+        await node.AssertVerifiedAsync("u");
+    }
+
     [Theory, InlineData(2), InlineData(1100)]
     public async Task Dropped_table_takes_its_indexes_with_it(int count)
     {

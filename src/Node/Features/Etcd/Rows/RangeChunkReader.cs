@@ -35,7 +35,7 @@ internal sealed class RangeChunkReader : IDisposable
         _request = request;
         _keys = KeyRanges.Of(request.Key, request.RangeEnd);
         _revision = RangeResponses.RevisionOf(rows, request);
-        _iterator = rows.Range(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(request))
+        _iterator = rows.List(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(request))
             .GetEnumerator();
     }
 

@@ -1,0 +1,14 @@
+namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>Iterates over the rows of a range in a view.</summary>
+internal interface IRangeIterator : IDisposable
+{
+    /// <summary>The row's key, without its table; valid until the next move.</summary>
+    ReadOnlySpan<byte> Key { get; }
+
+    /// <summary>The row; valid until the next move.</summary>
+    RowRecord Record { get; }
+
+    /// <summary>Moves to the next row; false after the last.</summary>
+    bool Next();
+}
