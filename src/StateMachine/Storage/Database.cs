@@ -74,6 +74,8 @@ internal sealed unsafe partial class Database
     /// <summary>The newest records of recently written rows, which it shares with all views.</summary>
     public WrittenRowCache WrittenRows { get; }
 
+    public CatalogCache Catalog { get; } = new();
+
     public RowGaps Gaps { get; } = new();
 
     /// <summary>The limit on the disk space that it may use.</summary>

@@ -20,6 +20,7 @@ internal sealed class Generation : IDisposable
     {
         Database = database;
         Start = start;
+        database.Catalog.OnChanged(start.Revision);
         // In stores of format 3 or later, most superseded versions go to the column family Former, which is faster to
         // write than the history.
         database.UsesFormer = StoreFormat.UsesFormer(database);

@@ -86,7 +86,7 @@ internal sealed partial class RowChanges
     {
         var (from, to) = RowKey.Range(table, range);
         var removed = new ClearedRange(revision, from, to, Next: from, size.Bytes);
-        sizes.Change(table, new TableSize(-size.Rows, -size.Bytes));
+        OnTableChanged(table, new TableSize(-size.Rows, -size.Bytes), revision);
         batch.Put(Family.Meta, removed.Key, removed.Write());
         // Older versions would show the hidden rows, so they must not open this store any more.
         UseNewestFormat();

@@ -184,7 +184,7 @@ internal sealed partial class RowChanges(
         var growth = _found.Exists
             ? new TableSize(Rows: 0, value.Length - oldValueLength)
             : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length);
-        sizes.Change(RowKey.TableOf(rowKey), growth);
+        OnTableChanged(RowKey.TableOf(rowKey), growth, after.Revision);
         KeepReplacedVersion(rowKey, after, oldValueLength);
         if (!_found.Exists)
         {
@@ -318,11 +318,20 @@ internal sealed partial class RowChanges(
 
     public void Dispose() => Release();
 
+    private void OnTableChanged(ReadOnlySpan<byte> table, TableSize growth, long revision)
+    {
+        sizes.Change(table, growth);
+        if (CatalogCache.Covers(table))
+        {
+            database.Catalog.OnChanged(revision);
+        }
+    }
+
     private void Remove(ReadOnlySpan<byte> rowKey, in RowMetadata metadata, ReadOnlySpan<byte> record, long revision)
     {
         Invariant.Holds(metadata.Exists, "what is removed exists");
         var size = TableSizes.Of(rowKey, record);
-        sizes.Change(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes));
+        OnTableChanged(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes), revision);
 
         // The history gets two records in the row's group: the removed version, and a tombstone at this revision.
         var groupLength = Supersede(rowKey, metadata, record);

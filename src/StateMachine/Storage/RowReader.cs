@@ -49,6 +49,23 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
+        if (!CatalogCache.Covers(RowKey.TableOf(rowKey)))
+        {
+            return Find(rowKey, revision);
+        }
+
+        if (!view.Database.Catalog.TryGet(rowKey, revision, out var row))
+        {
+            row = Find(rowKey, revision);
+            view.Database.Catalog.Set(rowKey, revision, row);
+        }
+
+        return row;
+    }
+
+    private Row? Find(ReadOnlySpan<byte> rowKey, long revision)
+    {
+        var key = RowKey.KeyOf(rowKey);
 
         // The cache of written rows is shared by all views, and may be ahead of this one. It returns a row only if its
         // newest version is old enough for the revision.
