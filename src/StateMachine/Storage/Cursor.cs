@@ -18,7 +18,14 @@ internal sealed unsafe class Cursor : IDisposable
     /// <param name="from">The first key.</param>
     /// <param name="to">The exclusive end; empty for no bound.</param>
     /// <param name="fillsCache">Whether the blocks that it reads stay in RocksDB's cache.</param>
-    public Cursor(Database database, Family family, nint snapshot, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool fillsCache = true)
+    public Cursor(
+        Database database,
+        Family family,
+        nint snapshot,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        bool fillsCache = true
+    )
     {
         _database = database;
         _options = RocksApi.rocksdb_readoptions_create();
