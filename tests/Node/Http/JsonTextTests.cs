@@ -12,6 +12,13 @@ public sealed class JsonTextTests
     public void Values_names_and_brackets_have_a_limit(int most, object? kind) =>
         Assert.Equal(kind, StrictJson.Check("""{"a":[{},1,",,,,[["]}"""u8, most)?.Kind);
 
+    [Theory]
+    [InlineData("""[{"a":1,"b":2},{"b":1,"a":2},[3],{"b":{"b":1}},{"b":1,"a":2}]""", null)]
+    [InlineData("""[{"a":1,"b":2},{"b":1,"b":2}]""", "[1].b")]
+    [InlineData("""[{"a":1,"b":2},{"a":[],"b":{},"\u0061":2}]""", "[1].a")]
+    public void Repeated_name_counts_only_within_its_object(string json, string? path) =>
+        Assert.Equal(path, StrictJson.Check(System.Text.Encoding.UTF8.GetBytes(json))?.Path);
+
     [Theory, Long]
     [InlineData("v")]
     [InlineData("é😀<\u007f")]
