@@ -33,7 +33,7 @@ public sealed class QueueHeadTests
         await using var node = await StartAsync();
         await node.FillAsync("r", 1200, _ => "{}");
 
-        await node.SendAsync("DELETE", "/v1/tables/t/rows?end=r1199");
+        await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r&end=r1199");
 
         using var view = node.Store.Read();
         var before = ScannedKeys.All;
@@ -41,7 +41,7 @@ public sealed class QueueHeadTests
         Assert.InRange(ScannedKeys.All - before, 0, 10);
     }
 
-    [Theory, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
+    [Theory, Long, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
     public async Task Lists_equal_plain_scans_in_old_and_new_views(int seed)
     {
         const int keys = 1500;
@@ -55,7 +55,7 @@ public sealed class QueueHeadTests
                 random.Next(50) switch
                 {
                     0 => node.FillAsync("r", keys, _ => "{}"),
-                    < 4 => node.SendAsync("DELETE", $"/v1/tables/t/rows?start=r{random.Next(300):d4}"),
+                    < 4 => node.SendAsync("DELETE", $"/v1/tables/t/rows?prefix=r&start=r{random.Next(300):d4}"),
                     < 14 => DeleteAsync(node, random.Next(keys), random.Next(1, 400)),
                     _ => node.RowAsync($"r{random.Next(keys):d4}", "{}"),
                 }

@@ -56,7 +56,7 @@ public sealed class SortedBuildTests
         node.Consensus.BeforeProposal = async () =>
         {
             node.Consensus.BeforeProposal = null;
-            await node.SendAsync("DELETE", "/v1/tables/t/rows?start=r0001");
+            await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r&start=r0001");
         };
 
         await builder.StepAsync(Cancellation);
