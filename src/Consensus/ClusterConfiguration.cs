@@ -49,7 +49,7 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     /// </summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>The zone that its node was started with. Nodes announce it once the cluster has read replicas.</summary>
+    /// <summary>The zone that its node was started with. Nodes announce it once there are read replicas.</summary>
     public string? Zone { get; init; }
 
     /// <summary>Its name.</summary>

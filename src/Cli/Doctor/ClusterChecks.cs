@@ -52,7 +52,8 @@ internal static class ClusterChecks
         {
             var advice = node.View.IsReplica
                 ? "It is a read replica. If it stays silent, the leader removes it after --forget-replicas."
-                : "Check whether its process runs and what its log says; start it again on its data, and it catches up.";
+                : "Check whether its process runs and what its log says; start it again on its data, and it "
+                    + "catches up.";
             yield return new Finding(
                 node.View is { IsReplica: true, Mismatch: null } ? Severity.Note : Severity.Warning,
                 "reachable",

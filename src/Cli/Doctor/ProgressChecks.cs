@@ -16,7 +16,7 @@ internal static class ProgressChecks
             .Select(cause => cause.Node)
             .Concat(
                 nodes
-                    .Where(node => node.View.IsReplica || node.WhyNotWorking(leader) is not null)
+                    .Where(node => node.WhyNotWorking(leader) is not null)
                     .Select(node => node.Name)
             )
             .ToHashSet();

@@ -252,15 +252,17 @@ internal sealed partial class RaftCore : IAsyncDisposable
         );
 
         // Creates the object through which the library calls a member. This node itself is a member without a link.
-        peers.Factory = member =>
+        peers.Factory = configured =>
         {
+            var member = configured.Member;
             var link = member.Id == self ? null : linkTo(member);
             return new PeerMember(member, link, time)
             {
                 OnRound = voter => replicator.OnRound(voter) || DiskWatch.Excuses(voter),
                 OnVoteGranted = quorum.RecordVote,
                 Candidate = Elector,
-                RoundTrips = link is null ? null : new RoundTripWatch(member.Id, options, time, logger),
+                // No election depends on a read replica, and each new name would leave its histogram behind.
+                RoundTrips = link is null || configured.IsReplica ? null : new(member.Id, options, time, logger),
                 Snapshots = link is null ? null : SnapshotSenderFactory?.Invoke(member, link),
             };
         };

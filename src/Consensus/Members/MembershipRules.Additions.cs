@@ -2,7 +2,7 @@ namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>
 /// Decides on a node that joins. It may take the place of read replicas, or of a placeholder: a learner that was added
-/// by its peer address alone, as etcd's tools do before they start the node. None of these votes, so no majority changes.
+/// by its peer address alone, as etcd's tools do before they start the node. Neither kind has a vote.
 /// </content>
 internal sealed partial class MembershipRules
 {

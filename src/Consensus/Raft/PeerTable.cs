@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// on them.
 /// </summary>
 /// <param name="make">The <see cref="Factory"/>, if it is known already.</param>
-internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOnlyList<PeerMember>
+internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null) : IReadOnlyList<PeerMember>
 {
     private volatile Peers _peers = new(All: [], Voters: [], Local: null);
 
@@ -20,7 +20,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// Creates the object for a member. A node sets it last, because its members call back the components that use this
     /// table.
     /// </summary>
-    public Func<Member, PeerMember>? Factory { private get; set; } = make;
+    public Func<ConfiguredMember, PeerMember>? Factory { private get; set; } = make;
 
     /// <summary>All members, voters and learners, this node among them.</summary>
     public ImmutableArray<PeerMember> All => _peers.All;
@@ -113,7 +113,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
                 (
                     member.IsVoter,
                     member.IsReplica,
-                    Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member.Member)
+                    Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member)
                 )
             )
             .ToArray();
@@ -141,7 +141,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private PeerMember Make(Member member)
+    private PeerMember Make(ConfiguredMember member)
     {
         var peer = Factory?.Invoke(member) ?? throw new InvalidOperationException("the table has no factory yet");
         peer.Matched += () => Changed?.Invoke();

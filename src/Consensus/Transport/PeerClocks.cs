@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="logger">Receives the warnings.</param>
 internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILogger logger)
 {
-    private readonly ConcurrentDictionary<string, bool> _isPeerSkewed = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, bool> _skewedPeers = new(StringComparer.Ordinal);
 
     /// <summary>1 while this machine's clock is too far off, otherwise 0. It is a number for Interlocked.</summary>
     private int _isLocalSkewed;
@@ -45,14 +45,13 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
 
         // How far the peer's clock is ahead of cluster time. Warn only when it starts being too far off.
         var ahead = clock.Observe(peer, wall, requestedAt, TimeOf(confirmed));
-        var isPeerSkewed = ahead.Duration() > limit;
-        if (!_isPeerSkewed.TryGetValue(peer, out var wasPeerSkewed) || wasPeerSkewed != isPeerSkewed)
+        if (ahead.Duration() <= limit)
         {
-            _isPeerSkewed[peer] = isPeerSkewed;
-            if (isPeerSkewed)
-            {
-                Log.Skewed(logger, peer, (long)ahead.TotalMilliseconds, (long)limit.TotalMilliseconds);
-            }
+            _skewedPeers.TryRemove(peer, out _);
+        }
+        else if (_skewedPeers.TryAdd(peer, true))
+        {
+            Log.Skewed(logger, peer, (long)ahead.TotalMilliseconds, (long)limit.TotalMilliseconds);
         }
 
         // Log when this machine's own clock starts or stops being too far from cluster time.

@@ -62,8 +62,8 @@ internal static partial class ClusterJoin
     }
 
     /// <summary>
-    /// Joins with the data that a read replica has, through <c>--join</c> or the members that it first met. If no leader
-    /// responds, it starts on that data, unless it <paramref name="wasRemoved"/>.
+    /// Joins with the data that a read replica has, through <c>--join</c> or the members that it first met. If no
+    /// leader responds, it starts on that data, unless it <paramref name="wasRemoved"/>.
     /// </summary>
     /// <returns>Why it can't join; null if it may start, or was told to stop.</returns>
     public static async Task<StartFault?> RejoinAsync(

@@ -48,6 +48,7 @@ public sealed class UsageTests
             { "row delete users", "Name a key, or --prefix, or --all" },
             { "list --limit 0", "--limit is 1 or more" },
             { "up --nodes 0", "--nodes is 1 to 9" },
+            { "up --replicas 33", "--replicas is 0 to 32" },
             { "up --http-port 70000", "--http-port is 1 to" },
             { "put a v --ttl 1s --lease 4", "--ttl and --lease exclude each other" },
             { "put a v --fence jobs", "'jobs' is not a fence" },

@@ -226,6 +226,7 @@ internal static class ApiTour
             200,
             (await node.SendAsync("POST", "/v3/lease/grant", $$"""{"ID":"{{long.MaxValue}}","TTL":3600}""")).Status
         );
+        var replica = new MemberChange.Add(TestNode.Members(2)[1], Promotion.Never) { IsReplica = true, Zone = "b" };
         node.Consensus.Shown = status =>
             status with
             {
@@ -238,6 +239,7 @@ internal static class ApiTour
                             FedBy = "n1",
                         }
                     ),
+                    new MemberStatus(replica.ToLearner(), MatchIndex: 0, LastContact: null),
                 ],
             };
         node.Consensus.AnswerToChange = change =>

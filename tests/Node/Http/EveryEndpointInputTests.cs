@@ -53,6 +53,7 @@ public sealed partial class EveryEndpointInputTests
         ["query lease"] = ["0", "-1", "x", ""],
         ["query since"] = ["x", "-1", "999", "99999999999999999999", ""],
         ["query lines"] = ["0", "-1", "x", "99999999999", ""],
+        ["query max-staleness"] = ["5", "-5s", ""],
         ["query wait"] = ["5", "-5s", "61m", ""],
         ["query owner"] = ["", new string('o', 257)],
         ["query guard-table"] = ["t!", "$locks", ""],

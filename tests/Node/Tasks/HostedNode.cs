@@ -18,7 +18,7 @@ internal sealed class HostedNode : IAsyncDisposable
     private readonly HttpClient _http;
     private readonly Task<int> _running;
 
-    public HostedNode(TaskFaults faults, Member self, string more)
+    public HostedNode(TaskFaults? faults, Member self, string more)
     {
         Self = self;
         _http = new HttpClient { BaseAddress = self.Url };
@@ -33,7 +33,7 @@ internal sealed class HostedNode : IAsyncDisposable
         var read = OptionReader.Read(arguments, new Dictionary<string, string>());
         var options = Assert.IsType<OptionsResult.Valid>(read).Options;
         _running = Task.Run(() =>
-            NodeProcess.RunAsync(options, _stop, _ => faults.BeginNode(self.Url.Authority), TimeProvider.System)
+            NodeProcess.RunAsync(options, _stop, _ => faults?.BeginNode(self.Url.Authority), TimeProvider.System)
         );
     }
 

@@ -28,8 +28,8 @@ internal abstract record MembersReply
 }
 
 /// <summary>
-/// A client for <c>/v1/members</c> on other nodes, with which this node joins, leaves, lists the members and changes its
-/// own entry.
+/// A client for <c>/v1/members</c> on other nodes, with which this node joins, leaves, lists the members and changes
+/// its own entry.
 /// </summary>
 /// <param name="security">The certificates and tokens with which nodes authenticate each other.</param>
 /// <param name="known">The members that this node knows; none before it has joined.</param>

@@ -65,7 +65,7 @@ internal sealed class Health(
     /// <summary>Whether this node is beyond its own limit, so that reads should not wait for it.</summary>
     public bool IsTooStale => MaxStaleness is not null && IsStale(MaxStaleness);
 
-    /// <summary>Whether it is beyond a limit, or has never caught up. Without a leader, no node would be fresher.</summary>
+    /// <summary>Whether it is beyond a limit, or has never caught up. Without a leader, no node is fresher.</summary>
     public bool IsStale(TimeSpan? limit) =>
         (Staleness() is not { } staleness || staleness > (limit ?? MaxStaleness))
         && consensus.Leadership is { Leader: not null, Role: not Role.Leader };

@@ -1,5 +1,6 @@
 using System.Net;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Members;
 
 namespace RaftCluster.Tests.Consensus.Membership;
@@ -10,7 +11,7 @@ public sealed class MembershipRulesTests
     private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100);
 
     // The members: n1! leads, n2 is well, n3? is silent, n4- lacks too much, n5* was never heard of; l as a learner.
-    // n6~ is being rebuilt, and the last request to n7# failed.
+    // n6~ is being rebuilt, and the last request to n7# failed. r8l is a read replica.
     // What is asked for, and what is decided.
     public static TheoryData<string, string, string> Decisions =>
         new()
@@ -23,6 +24,14 @@ public sealed class MembershipRulesTests
             { "n1! n2", "add n2 @9", "MemberExists" },
             { "n1! n2", "add n3 @2", "AddressTaken" },
             { "n1! n2 n3, pending", "add n4", "ChangeInProgress" },
+            { "n1!", "add r2", "MembersTooOld" },
+            { "n1! r2l", "add r2", "nothing" },
+            { "n1! r2l", "add r3 @1", "AddressTaken" },
+            { "n1! r2l", "add r3 @2", "ChangeInProgress" },
+            { "n1! r2l", "add r2 @9", "ChangeInProgress" },
+            { "n1! r2l?", "add n3 @2", "n1, n3 (learner)" },
+            { "n1! r2l? r3l?", "add r2 @3", "n1, r2 (learner)" },
+            { "n1! r2l", "promote r2", "IsReplica" },
             { "n1! n2l", "promote n2", "n1, n2" },
             { "n1! n2l-", "promote n2", "LearnerBehind" },
             { "n1! n2l?", "promote n2", "LearnerBehind" },
@@ -163,6 +172,61 @@ public sealed class MembershipRulesTests
         );
     }
 
+    [Theory]
+    [InlineData("r64l", "add n65", true)]
+    [InlineData("r64l", "add r65", false)]
+    [InlineData("r64l?", "add r65", true)]
+    public void In_a_full_cluster_a_replica_gives_way(string last, string change, bool isAdded)
+    {
+        var learners = string.Join(' ', Enumerable.Range(2, 62).Select(number => $"n{number}l?"));
+
+        var next = (_rules.Decide(View($"n1! {learners} {last}"), Change(change)) as MembershipDecision.Propose)?.Next;
+
+        Assert.Equal(isAdded ? 64 : null, next?.Members.Length);
+        Assert.Null(next?.Find("r64"));
+    }
+
+    [Theory]
+    [InlineData("n1! r2l", false)]
+    [InlineData("n1! r2l#", true)]
+    [InlineData("n1! n2l#", false)]
+    public void An_upgrade_waits_for_all_but_silent_replicas(string members, bool isRaised)
+    {
+        var view = View(members) with { StateVersionOf = id => id == "n1" ? 9 : 8 };
+
+        Assert.Equal(isRaised, _rules.Decide(view, new MemberChange.Raise(9)) is MembershipDecision.Propose);
+    }
+
+    [Fact]
+    public void The_first_replica_raises_the_state_version_and_the_format()
+    {
+        var add = new MemberChange.Add(Named("r2", "2"), Promotion.Never) { IsReplica = true, Zone = "b" };
+
+        var decision = _rules.Decide(View("n1!") with { StateVersionOf = _ => 8 }, add);
+
+        var next = Assert.IsType<MembershipDecision.Propose>(decision).Next;
+        var bytes = ConfigurationCodec.Encode(next);
+        Assert.Equal(8, next.StateVersion);
+        Assert.Equal([6, 1, 1, (byte)'b'], bytes[^3..].Prepend(bytes[0]));
+        Assert.Equal(next, ConfigurationCodec.Decode(bytes));
+    }
+
+    [Fact]
+    public void A_replica_that_has_just_joined_is_not_replaced()
+    {
+        var view = View("n1! r2l") with { HealthOf = _ => new(LastContact: null, Lag: 9) { KnownFor = TimeSpan.Zero } };
+
+        Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, Change("add r3 @2")));
+    }
+
+    [Fact]
+    public void A_node_that_wants_no_vote_overrides_the_default_promotion()
+    {
+        var decision = _rules.Decide(View("n1! n2l"), new MemberChange.Add(Named("n2", "2"), Promotion.Never));
+
+        Assert.Equal(Promotion.Never, Assert.IsType<MembershipDecision.Propose>(decision).Next.Find("n2")!.Promotion);
+    }
+
     private static MembershipView View(string text)
     {
         var parts = text.Split(", ");
@@ -174,8 +238,12 @@ public sealed class MembershipRulesTests
             members.Select(member => new ConfiguredMember(
                 Named(member.Id, member.Id[1..]),
                 member.Marks.Contains('l', StringComparison.Ordinal) ? MemberRole.Learner : MemberRole.Voter,
-                Promotion.Auto
-            ))
+                member.Id[0] == 'r' ? Promotion.Never : Promotion.Auto
+            )
+            {
+                IsReplica = member.Id[0] == 'r',
+            }),
+            stateVersion: members.Any(member => member.Id[0] == 'r') ? 8 : 0
         );
         return new MembershipView(
             configuration,
@@ -200,7 +268,7 @@ public sealed class MembershipRulesTests
         var at = Named(words[1], words.Length > 2 ? words[2][1..] : words[1][1..]);
         return words[0] switch
         {
-            "add" => new MemberChange.Add(at, Promotion.Auto),
+            "add" => new MemberChange.Add(at, Promotion.Auto) { IsReplica = at.Id[0] == 'r' },
             "promote" => new MemberChange.Alter(words[1]) { Role = MemberRole.Voter },
             "demote" => new MemberChange.Alter(words[1]) { Role = MemberRole.Learner },
             "move" => new MemberChange.Alter(words[1]) { Url = at.Url, Peer = at.Peer },

@@ -39,7 +39,7 @@ internal sealed class PeerMarks(LocalReplicaManager local)
     }
 
     /// <summary>
-    /// Writes the marks to the disk, if one has changed. Those of nodes that are no longer members are left out.
+    /// Writes the marks to the disk, if one has changed. Those of nodes that are no longer members are dropped.
     /// </summary>
     public Task PersistAsync(IReadOnlyCollection<string> members)
     {
@@ -53,7 +53,8 @@ internal sealed class PeerMarks(LocalReplicaManager local)
             }
 
             _hasChanged = false;
-            foreach (var (node, mark) in Marks().Where(entry => members.Contains(entry.Key)))
+            _marks = Marks().Where(entry => members.Contains(entry.Key)).ToDictionary(StringComparer.Ordinal);
+            foreach (var (node, mark) in _marks)
             {
                 FrameSender.WriteName(writer, node);
                 mark.Write(writer);

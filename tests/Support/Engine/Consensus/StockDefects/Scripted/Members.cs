@@ -38,8 +38,8 @@ internal static class Members
     /// <summary>The members as n1 calls them: none answers but by the links given.</summary>
     public static PeerTable Table(ConsensusOptions options, Func<Member, IPeerLink?> linkTo) =>
         new(member => new PeerMember(
-            member,
-            member == options.Self ? null : linkTo(member) ?? new ScriptedPeer(),
+            member.Member,
+            member.Member == options.Self ? null : linkTo(member.Member) ?? new ScriptedPeer(),
             TimeProvider.System
         ));
 }
