@@ -8,8 +8,7 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// would take longer than the election itself. Learners are included, so that they are ready when they are promoted.
 /// A read replica is connected only with the voters, any of which may be its next leader.
 /// </summary>
-internal sealed class PeerLinkWarmer(PeerTable peers, Func<ClusterConfiguration> members, ConsensusOptions options)
-    : Background("peer links")
+internal sealed class PeerLinkWarmer(PeerTable peers, ConsensusOptions options) : Background("peer links")
 {
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(1);
 
@@ -19,17 +18,19 @@ internal sealed class PeerLinkWarmer(PeerTable peers, Func<ClusterConfiguration>
         while (true)
         {
             // Read the members in each round, because they can change.
-            var current = members();
-            var self = current.Find(options.Self.Id);
-            var links = current
-                .Members.Where(other => self is null ? !other.IsReplica : NeedLink(self, other))
-                .Select(other => peers.Find(other.Id)?.Link)
-                .OfType<IPeerLink>();
+            var links = Needed().Select(peer => peer.Link).OfType<IPeerLink>();
             await Task.WhenAll(links.Select(link => link.PrepareAsync(token).AsTask()));
             await SharedTimer.DelayAsync(pause, TimeProvider.System, token);
         }
     }
 
-    private static bool NeedLink(ConfiguredMember one, ConfiguredMember other) =>
-        one.IsVoter || other.IsVoter || !(one.IsReplica || other.IsReplica);
+    private IEnumerable<PeerMember> Needed()
+    {
+        if (peers.Local is { } self && peers.Replicas.Contains(self))
+        {
+            return peers.Voters;
+        }
+
+        return peers.LocalVotes ? peers.All : peers.All.Except(peers.Replicas);
+    }
 }

@@ -194,7 +194,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             time,
             logger
         );
-        _linkWarmer = new PeerLinkWarmer(peers, () => configurations.Newest(log).Configuration, options);
+        _linkWarmer = new PeerLinkWarmer(peers, options);
         _reach = new VoterReach(peers, () => Elector.WantsToLead && !DiskWatch.IsOnProbation, options);
         Reachability = new LeaderReachability(options, knownLeader, peers, Contact, LeadershipChanges, time, logger);
         RollbackDetector = new RollbackDetector(

@@ -34,4 +34,27 @@ public sealed class PeerLinkWarmerTests
         table.Replace(table.BuildFor(ClusterConfiguration.Initial([members[0], members[1]]).With(learner)));
         await links["n3"].Prepared.Task.WaitAsync(Cancellation);
     }
+
+    [Fact]
+    public async Task A_read_replica_connects_only_to_voters()
+    {
+        var members = Members.Of(3);
+        var links = members.Skip(1).ToDictionary(member => member.Id, _ => new ScriptedPeer());
+        var options = new ConsensusOptions
+        {
+            Self = members[0],
+            Members = members,
+            ClusterId = 1,
+        };
+        var table = Members.Table(options, member => links.GetValueOrDefault(member.Id));
+        ConfiguredMember Replica(int at) => new(members[at], MemberRole.Learner, Promotion.Never) { IsReplica = true };
+        table.Replace(table.BuildFor(ClusterConfiguration.Initial(members).With(Replica(0)).With(Replica(1))));
+        await using var ready = new PeerLinkWarmer(table, options);
+
+        ready.Start();
+
+        // A round goes by the members' names, so it has passed n2 by now.
+        await links["n3"].Prepared.Task.WaitAsync(Cancellation);
+        Assert.False(links["n2"].Prepared.Task.IsCompleted);
+    }
 }
