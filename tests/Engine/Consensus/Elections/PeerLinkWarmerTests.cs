@@ -43,7 +43,7 @@ public sealed class PeerLinkWarmerTests
         var options = new ConsensusOptions
         {
             Self = members[0],
-            Members = members,
+            Members = [.. members],
             ClusterId = 1,
         };
         var table = Members.Table(options, member => links.GetValueOrDefault(member.Id));
