@@ -23,6 +23,7 @@ internal static partial class BenchCommand
             SignInCost(),
             WholeSuite(),
             Growth(),
+            AtScale(),
             Archive(),
             Measure(),
             InPairs(),

@@ -23,6 +23,9 @@ internal static class Memory
         }
     }
 
+    /// <summary>Starts <see cref="Peak"/> anew.</summary>
+    public static void ResetPeak(int process) => File.WriteAllText($"/proc/{process}/clear_refs", "5");
+
     /// <summary>The bytes a process had the disk write.</summary>
     public static long Written(int process) => Number($"/proc/{process}/io", "write_bytes:");
 

@@ -62,7 +62,7 @@ internal readonly partial record struct Processor(double Machine, double Servers
     /// Reads the process's own clock. The hundredths of a second in <c>/proc</c> are too coarse for an idle server. A
     /// process that is gone uses nothing any more, and its requests count as errors.
     /// </summary>
-    private static double Used(int process) =>
+    public static double Used(int process) =>
         GetClock(process, out var clock) == 0 && ReadClock(clock, out var time) == 0
             ? time.Seconds + (time.Nanoseconds / 1e9)
             : 0;

@@ -10,9 +10,9 @@ namespace RaftCluster.Bench.Tables;
 internal sealed class RaftUsers(string program, string raftctl, string folder, CancellationToken stop)
     : IAsyncDisposable
 {
-    private const string Table = "/v1/tables/users";
+    public const string Table = "/v1/tables/users";
     private const string Others = "/v1/tables/others";
-    private const string Columns = """
+    public const string Columns = """
         {"columns":[{"name":"email","type":"string"},{"name":"name","type":"string"},{"name":"city","type":"number"},
         {"name":"age","type":"number"},{"name":"note","type":"string"}]}
         """;
