@@ -34,5 +34,11 @@ public sealed record RowSnapshot(
     /// <summary>Cancelled when the node needs the copy's space. Its reader must then stop, and dispose of it.</summary>
     public CancellationToken Revoked { get; init; }
 
+    /// <summary>
+    /// The check of every block, which runs while the copy is read. It fails with a
+    /// <see cref="StateMachine.Storage.StorageException"/>. A reader must await it before its result can be used.
+    /// </summary>
+    public Task Verified { get; init; } = Task.CompletedTask;
+
     public void Dispose() => Release();
 }

@@ -37,8 +37,7 @@ internal sealed partial class SnapshotInstall(
     public async Task<string?> RunAsync(IncomingSnapshot incoming)
     {
         var position = incoming.Manifest.Position;
-        // Verification reads the whole snapshot, so it must not run on a thread that others wait for.
-        if (await Task.Run(() => FindDefect(incoming)) is { } defect)
+        if (await OwnThread.RunAsync(() => FindDefect(incoming)) is { } defect)
         {
             return defect;
         }

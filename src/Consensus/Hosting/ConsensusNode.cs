@@ -151,6 +151,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         )
         {
             Revoked = copy.Revocation.Token,
+            Verified = copy.Verified,
         };
     }
 

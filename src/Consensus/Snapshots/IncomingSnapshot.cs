@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
@@ -10,9 +11,6 @@ internal sealed class IncomingSnapshot : IDisposable
 {
     /// <summary>The suffix of a file that is not complete yet.</summary>
     public const string PartialSuffix = ".part";
-
-    // Sync a little at a time, because one large sync would delay the log's syncs.
-    private const int SyncBytes = 4 << 20;
 
     private readonly IDisk _disk;
     private IDiskFile? _open;
@@ -78,10 +76,9 @@ internal sealed class IncomingSnapshot : IDisposable
         _open.Write(Offset, bytes);
         var before = Offset;
         Offset += bytes.Length;
-        // Sync when the offset has crossed a multiple of SyncBytes. The end of the file is synced by Finish.
-        if (Offset / SyncBytes > before / SyncBytes && Offset < length)
+        if (Offset / FileSync.WriteBackBytes > before / FileSync.WriteBackBytes && Offset < length)
         {
-            _open.Sync();
+            _open.WriteBack();
         }
 
         if (Offset == length)

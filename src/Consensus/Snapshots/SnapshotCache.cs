@@ -28,6 +28,7 @@ internal sealed class SnapshotCache(
     private readonly AsyncLock _making = new();
     private readonly Lock _gate = new();
     private readonly List<CachedSnapshot> _copies = [];
+    private Task _verifying = Task.CompletedTask;
     private bool _disposed;
 
     /// <summary>The size of a copy that was made now.</summary>
@@ -64,9 +65,7 @@ internal sealed class SnapshotCache(
     /// The copy of an interrupted transfer, which is reused however old it is; null for none.
     /// </param>
     /// <param name="token">Ends the wait for one that another user is making.</param>
-    /// <exception cref="StorageException">
-    /// The copy can't be made, or is damaged: its files are those of this node's rows.
-    /// </exception>
+    /// <exception cref="StorageException">The copy can't be made.</exception>
     public async Task<CachedSnapshot> AcquireAsync(long atLeast, CachedSnapshot? resumable, CancellationToken token)
     {
         // One copy is made at a time, so a caller that has waited here can usually reuse the new one.
@@ -76,8 +75,8 @@ internal sealed class SnapshotCache(
             return made;
         }
 
-        // RocksDB flushes its memory first, so this must not run on a thread that others wait for.
-        var copy = await Task.Run(Make, CancellationToken.None);
+        var copy = await OwnThread.RunAsync(Make);
+        _verifying = WhenEndedAsync(_verifying, copy.Verified);
         lock (_gate)
         {
             _copies.Add(copy);
@@ -98,11 +97,12 @@ internal sealed class SnapshotCache(
         }
     }
 
-    /// <summary>Waits until no copy is being made, and prevents new ones.</summary>
+    /// <summary>Waits until no copy is being made or verified, and prevents new ones.</summary>
     public async ValueTask DisposeAsync()
     {
         // The lock is never released, which is what prevents new copies.
         await _making.AcquireAsync();
+        await _verifying;
         lock (_gate)
         {
             _disposed = true;
@@ -112,6 +112,10 @@ internal sealed class SnapshotCache(
             }
         }
     }
+
+    // A failure is for the copy's users to report. A check also fails when its unused copy is removed under it.
+    private static async Task WhenEndedAsync(Task earlier, Task check) =>
+        await Task.WhenAll(earlier, check).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Starts another use of the newest suitable copy; null if there is none.</summary>
     private CachedSnapshot? Reuse(long atLeast, CachedSnapshot? resumable)
@@ -135,24 +139,13 @@ internal sealed class SnapshotCache(
     }
 
     /// <summary>
-    /// Creates and verifies a checkpoint, with the caller as its first user. Its manifest has a random id, its files,
-    /// and the members as of its position.
+    /// Creates a checkpoint, with the caller as its first user, and starts to verify it. Its manifest has a random id,
+    /// its files, and the members as of its position.
     /// </summary>
     private CachedSnapshot Make()
     {
         var folder = folders.NextCopy();
         var position = machine.Checkpoint(folder);
-        try
-        {
-            // Verify, so that a corrupt block of this node does not spread to all others.
-            RowStore.Verify(folder);
-        }
-        catch (StorageException)
-        {
-            Remove(folder);
-            throw;
-        }
-
         Span<byte> id = stackalloc byte[16];
         RandomNumberGenerator.Fill(id);
         var files = new DirectoryInfo(folder)
@@ -167,6 +160,7 @@ internal sealed class SnapshotCache(
         )
         {
             Users = 1,
+            Verified = OwnThread.RunAsync(() => RowStore.Verify(folder)),
         };
     }
 
@@ -208,6 +202,9 @@ internal sealed class CachedSnapshot(string folder, SnapshotManifest manifest, l
     public SnapshotManifest Manifest => manifest;
 
     public long MadeAt => madeAt;
+
+    /// <inheritdoc cref="RowSnapshot.Verified"/>
+    public required Task Verified { get; init; }
 
     /// <summary>Cancelled when the node needs the copy's space.</summary>
     public CancellationTokenSource Revocation { get; } = new();

@@ -136,8 +136,8 @@ internal sealed partial class SnapshotSender(
         catch (SnapshotRejectedException full) when (full.LacksSpace)
         {
             // The follower's disk is too full. Drop the copy: it would pin the space of rows that are deleted
-            // meanwhile, and a later one may fit. Making a copy reads all rows, so pause for ten times as long as this
-            // attempt took: after 20 s of work, for 200 s.
+            // meanwhile, and a later one may fit. Making a copy flushes the rows, so pause for ten times as long as
+            // this attempt took: after 20 s of work, for 200 s.
             var cooldown = time.GetElapsedTime(startedAt) * 10;
             GiveUp(cooldown > _maxPause ? cooldown : _maxPause, full.Message);
         }
@@ -225,6 +225,7 @@ internal sealed partial class SnapshotSender(
 
         if (reply.Response == SnapshotResponse.Complete)
         {
+            await copy.Verified.WaitAsync(token);
             reply = await InstallAsync(copy, term, token);
         }
 
@@ -250,7 +251,7 @@ internal sealed partial class SnapshotSender(
             // The term is unchanged, so the follower has rejected it, and may have found the copy corrupt. The copy
             // shares its files with this node's rows, so check them: if they are damaged, this throws a
             // StorageException, which ends the node.
-            await Task.Run(() => RowStore.Verify(copy.Folder), token);
+            await OwnThread.RunAsync(() => RowStore.Verify(copy.Folder));
             throw;
         }
     }
@@ -274,6 +275,11 @@ internal sealed partial class SnapshotSender(
         {
             for (var fileNumber = requested.File; fileNumber < manifest.Files.Length; fileNumber++)
             {
+                if (copy.Verified.IsFaulted)
+                {
+                    await copy.Verified;
+                }
+
                 var offset = fileNumber == requested.File ? requested.Offset : 0;
                 var (name, fileLength) = manifest.Files[fileNumber];
                 using var file = File.OpenHandle(Path.Combine(copy.Folder, name));

@@ -5,11 +5,13 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal static class StoreCheckpoint
 {
-    // A copy that is only inspected needs very little memory.
+    // A copy that is only inspected needs very little memory. Without a limit on open files, RocksDB would load the
+    // index and the filter of every file at once.
     private static readonly RowStoreOptions InspectionOptions = new()
     {
         BlockCacheBytes = 1 << 20,
         WriteBufferBytes = 1 << 20,
+        MaximumOpenFiles = 128,
     };
 
     /// <summary>Creates a checkpoint. On failure it leaves nothing behind.</summary>

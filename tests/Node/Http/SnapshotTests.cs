@@ -125,6 +125,31 @@ public sealed class SnapshotTests
         Assert.Equal(200, (await node.PutAsync("a", "1")).Status is 200 or 201 ? 200 : 0);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Backup_starts_during_its_check_and_ends_only_if_that_passes(bool isSound)
+    {
+        var (check, token) = (new TaskCompletionSource(), TestContext.Current.CancellationToken);
+        await using var node = await TestNode.LeaderAsync();
+        node.Copies.Verified = check.Task;
+        using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/snapshot");
+        using var response = await node.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, token);
+        var body = response.Content.ReadAsByteArrayAsync(token);
+
+        if (isSound)
+        {
+            check.SetResult();
+            using var reader = BackupReader.Open(new MemoryStream(await body), "b");
+            reader.ReadFiles(_ => Stream.Null);
+            Assert.True(reader.IsAtEnd);
+        }
+        else
+        {
+            // Damage would end the node, which is this process.
+            check.SetException(new IOException("a block can't be read"));
+            await Assert.ThrowsAsync<HttpRequestException>(() => body);
+        }
+    }
+
     [Fact]
     public async Task The_view_of_the_cluster_shows_the_backups_of_the_node()
     {

@@ -19,10 +19,11 @@ internal sealed class SavedFile : IAsyncDisposable
     {
         _path = path;
         _stream = stream;
+        Stream = new LargeFileStream(stream);
     }
 
     /// <summary>The stream that writes the temporary file.</summary>
-    internal Stream Stream => _stream;
+    internal Stream Stream { get; }
 
     /// <summary>Creates the temporary file.</summary>
     /// <exception cref="IOException">The file can't be created, or another process has it open.</exception>
@@ -59,7 +60,7 @@ internal sealed class SavedFile : IAsyncDisposable
     /// <summary>Closes the temporary file, and deletes it unless it was saved.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stream.DisposeAsync();
+        await Stream.DisposeAsync();
         if (!_isSaved)
         {
             File.Delete(_path + Unfinished);

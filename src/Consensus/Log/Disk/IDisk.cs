@@ -69,6 +69,9 @@ internal interface IDiskFile : IDisposable
     /// <summary>Returns when all that was written, and the length, is on the disk.</summary>
     void Sync();
 
+    /// <summary>Has the disk keep up with a long series of writes. Unlike a sync, it makes nothing durable.</summary>
+    void WriteBack() { }
+
     /// <summary>
     /// Makes the file at least <paramref name="length"/> bytes long and reserves the space where the file system can.
     /// </summary>

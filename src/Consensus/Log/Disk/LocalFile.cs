@@ -63,6 +63,15 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         }
     }
 
+    public void WriteBack()
+    {
+        var error = LocalDisk.Guard("sync", Path, () => FileSync.TryWriteBack(handle));
+        if (error != 0)
+        {
+            throw DiskException.FromErrno("sync", Path, offset: null, error);
+        }
+    }
+
     /// <summary>
     /// Makes the file at least this long. On Linux it also reserves the disk blocks, so that later writes find space.
     /// </summary>

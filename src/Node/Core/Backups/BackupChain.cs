@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
 using RaftCluster.StateMachine.Storage;
@@ -307,7 +308,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             return Stream.Null;
         }
 
-        return stream;
+        return new LargeFileStream(stream);
     }
 
     /// <summary>Replays an increment or a segment onto the store.</summary>

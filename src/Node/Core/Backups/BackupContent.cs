@@ -13,13 +13,15 @@ internal static class BackupContent
     /// <param name="folder">The checkpoint's folder, with the files that the header lists.</param>
     /// <param name="token">Ends it early.</param>
     /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
+    /// <param name="verified">The check of the files. The backup gets its end only once that has passed.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteFullAsync(
         BackupWriter writer,
         BackupHeader header,
         string folder,
         CancellationToken token,
-        BackupReplicas? leaderlessRows = null
+        BackupReplicas? leaderlessRows = null,
+        Task? verified = null
     )
     {
         await writer.BeginAsync(header, token);
@@ -28,8 +30,13 @@ internal static class BackupContent
         foreach (var file in header.Files.Where(file => file.Name != ReplicasFile.Name))
         {
             await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token);
+            if (verified is { IsFaulted: true })
+            {
+                await verified;
+            }
         }
 
+        await (verified?.WaitAsync(token) ?? Task.CompletedTask);
         if (leaderlessRows is not null)
         {
             await leaderlessRows.WriteAsync(writer, token);

@@ -31,6 +31,10 @@ public sealed class BackupSource(
     /// <summary>The maximum number of concurrent backups.</summary>
     public const int MaxConcurrent = 2;
 
+    // Damage that is found before the first byte lets a client ask another node. But a client waits only seconds for
+    // that byte, so the check of a large store goes on while the backup is sent.
+    private static readonly TimeSpan _verificationWait = TimeSpan.FromMilliseconds(200);
+
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
     private readonly Lock _reportGate = new();
     private string? _finalHistoryId;
@@ -148,6 +152,7 @@ public sealed class BackupSource(
         BackupReplicas? leaderlessRows = null;
         try
         {
+            await await Task.WhenAny(copy.Verified, Task.Delay(_verificationWait, token));
             leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
             var header = Header(BackupHeader.Full, createdAt)
                 .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
@@ -159,7 +164,8 @@ public sealed class BackupSource(
                 header,
                 snapshots.CopyRate,
                 new BackupResources(copy, leaderlessRows),
-                (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows)
+                (writer, stop) =>
+                    BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows, copy.Verified)
             )
             {
                 Revoked = copy.Revoked,

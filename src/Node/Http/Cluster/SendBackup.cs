@@ -56,7 +56,7 @@ internal static class SendBackup
         headers.Trailer = Digest;
 
         // Kestrel sends trailers only in HTTP/2. For HTTP/1.1, ChunkedBody writes the chunks and the trailer itself.
-        var chunks = call.Request.Protocol == HttpProtocol.Http11 ? new ChunkedBody(call.Response.Body) : null;
+        var chunks = call.Request.Protocol == HttpProtocol.Http11 ? new ChunkedBody(call.Response.BodyWriter) : null;
         if (chunks is not null)
         {
             headers.TransferEncoding = "chunked";
@@ -80,6 +80,12 @@ internal static class SendBackup
             // Part of the backup was sent. Closing the connection leaves it without its end and its digest, so the
             // client notices.
             call.Abort();
+        }
+        catch (StorageException)
+        {
+            // The node ends over its damaged rows, and the client need not wait for that.
+            call.Abort();
+            throw;
         }
     }
 

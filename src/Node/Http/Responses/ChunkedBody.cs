@@ -1,5 +1,7 @@
 using System.Globalization;
+using System.IO.Pipelines;
 using System.Text;
+using System.Text.Unicode;
 
 namespace RaftCluster.Node.Http;
 
@@ -7,9 +9,10 @@ namespace RaftCluster.Node.Http;
 /// Writes a chunked HTTP/1.1 body with a trailer (RFC 9112, 7.1). Kestrel sends trailers only in HTTP/2. If a response
 /// declares itself as chunked, Kestrel sends its bytes unchanged, so this stream can do the framing.
 /// </summary>
-internal sealed class ChunkedBody(Stream body) : Stream
+internal sealed class ChunkedBody(PipeWriter body) : Stream
 {
-    private static readonly byte[] _lineEnd = "\r\n"u8.ToArray();
+    // Eight hexadecimal digits at most, and two ends of lines.
+    private const int FramingBytes = 12;
 
     public override bool CanRead => false;
 
@@ -36,12 +39,16 @@ internal sealed class ChunkedBody(Stream body) : Stream
             return;
         }
 
-        await body.WriteAsync(
-            Encoding.ASCII.GetBytes(buffer.Length.ToString("x", CultureInfo.InvariantCulture) + "\r\n"),
-            cancellationToken
+        // One buffer and one flush, because the server would send each of several writes separately, in small blocks.
+        var chunk = body.GetSpan(buffer.Length + FramingBytes);
+        _ = Utf8.TryWrite(
+            chunk,
+            CultureInfo.InvariantCulture,
+            $"{buffer.Length:x}\r\n{buffer.Span}\r\n",
+            out var length
         );
-        await body.WriteAsync(buffer, cancellationToken);
-        await body.WriteAsync(_lineEnd, cancellationToken);
+        body.Advance(length);
+        await body.FlushAsync(cancellationToken);
     }
 
     /// <summary>Ends the body with a trailer.</summary>
@@ -50,7 +57,7 @@ internal sealed class ChunkedBody(Stream body) : Stream
     public async ValueTask EndAsync(string field, string value, CancellationToken cancellationToken) =>
         await body.WriteAsync(Encoding.ASCII.GetBytes($"0\r\n{field}: {value}\r\n\r\n"), cancellationToken);
 
-    public override Task FlushAsync(CancellationToken cancellationToken) => body.FlushAsync(cancellationToken);
+    public override Task FlushAsync(CancellationToken cancellationToken) => body.FlushAsync(cancellationToken).AsTask();
 
     public override void Flush() => throw new NotSupportedException();
 

@@ -1,6 +1,8 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;
 
@@ -178,6 +180,20 @@ public sealed class SnapshotTests
         await Eventually.HoldsAsync("the log is freed", () => leader.Status.FirstIndex > needed);
         await Eventually.HoldsAsync("the transfer ends", () => seen.SnapshotsInterrupted.Count > 0);
         Assert.Equal([late], seen.TooSlowMembers);
+    }
+
+    [Fact]
+    public async Task Copy_with_a_damaged_block_fails_its_check()
+    {
+        await using var cluster = await StartAsync(1);
+        var leader = await cluster.LeaderAsync(Cancellation);
+        await WriteAsync(leader, 4, 0, 256 << 10);
+        cluster.Rows("n1").Flush();
+        BitRot.FlipRows(Path.Combine(cluster.FolderOf("n1"), "store"), share: 0.5);
+
+        using var copy = await leader.TakeCopyAsync(Cancellation);
+
+        Assert.Equal(StorageFault.Corrupt, (await Assert.ThrowsAsync<StorageException>(() => copy.Verified)).Fault);
     }
 
     [Fact]

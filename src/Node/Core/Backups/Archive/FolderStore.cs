@@ -38,7 +38,9 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         var parent = Path.GetDirectoryName(address)!;
         CreateSubfolder(parent);
         var temporaryPath = address + BackupFormat.Unfinished;
-        var file = new FileStream(temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.Read);
+        var file = new LargeFileStream(
+            new FileStream(temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.Read)
+        );
         try
         {
             long bytes;

@@ -17,6 +17,9 @@ internal sealed class TestCopies(RowStore store, string folder) : IRowSnapshots
     /// <summary>What a backup waits for, once its copy is taken.</summary>
     public Task Gate { get; set; } = Task.CompletedTask;
 
+    /// <summary>The check of each copy.</summary>
+    public Task Verified { get; set; } = Task.CompletedTask;
+
     public TokenBucket? CopyRate => null;
 
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
@@ -35,6 +38,9 @@ internal sealed class TestCopies(RowStore store, string folder) : IRowSnapshots
             position,
             [.. new DirectoryInfo(copy).GetFiles().Select(file => (file.Name, file.Length))],
             () => InUse--
-        );
+        )
+        {
+            Verified = Verified,
+        };
     }
 }
