@@ -40,7 +40,7 @@ internal sealed class ScaleRun(
 
     private static readonly TimeSpan _timeout = TimeSpan.FromHours(1);
 
-    private readonly RaftServers _servers = new(program, folder, "--snapshot-rate", "1GiB")
+    private readonly RaftServers _servers = new(program, folder, "--snapshot-rate", "1GiB", "--sweep-rate", "10000000")
     {
         Count = nodes,
         HostOf = number => groups.HostOf($"n{number + 1}"),
@@ -142,7 +142,7 @@ internal sealed class ScaleRun(
             "restore" => RestoreAsync(),
             "join" => JoinAsync(),
             "restart" => RestartAsync(),
-            _ => Server.SendAsync("DELETE", Table, body: null, stop),
+            _ => DropAsync(),
         };
 
     private async Task ImportAsync()
@@ -236,6 +236,25 @@ internal sealed class ScaleRun(
 
         await _servers.ReadyAsync(stop);
         await Server.SendAsync("GET", $"{Table}/rows/{Last.Key}", body: null, stop);
+    }
+
+    /// <summary>The response comes at once, so this waits until the rows have moved into the history.</summary>
+    private async Task DropAsync()
+    {
+        await Server.SendAsync("DELETE", Table, body: null, stop);
+        using var http = new HttpClient();
+        await Until.SoonAsync(
+            "the dropped rows are cleared",
+            [_servers.Process(0)],
+            async () =>
+            {
+                await Task.Delay(1000, stop);
+                var metrics = await http.GetStringAsync(new Uri($"{Server.Url}/metrics"), stop);
+                return metrics.Contains("\nraftcluster_range_deletes_pending 0\n", StringComparison.Ordinal);
+            },
+            _timeout,
+            stop
+        );
     }
 
     /// <summary>Waits until a new node's own replica has the table's last row.</summary>
