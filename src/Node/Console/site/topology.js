@@ -5,6 +5,9 @@ import { age, duration, entries, number, short } from './format.js';
 
 const SILENT_MS = 3000;
 
+/** More cards would overlap, so the read replicas are then only in the table. */
+const MAX_CARDS = 9;
+
 /** So many entries are on their way at any moment while much is written. */
 const JITTER = 100;
 const WORDS = {
@@ -48,7 +51,8 @@ export class Topology {
   }
 
   #draw() {
-    const nodes = this.#state?.nodes ?? [];
+    const members = this.#state?.nodes ?? [];
+    const nodes = members.length > MAX_CARDS ? members.filter(node => !node.replica || node.isSelf) : members;
     if (nodes.length === 0) {
       return;
     }
