@@ -121,7 +121,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
             // A search of a large table would push all else out of the cache, and then its own beginning.
             var isSearch = skips is not null && (descending ? range.Start : range.End).IsEmpty;
-            var fillsCache = !isSearch || SizeOf(table).Bytes < view.Database.Options.BlockCacheBytes / 4;
+            var fillsCache = !isSearch || SizeOf(table).Bytes < view.Database.Options.BlockCacheBytes / 2;
             var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
             return new ListIterator(view, from, to, descending, fillsCache);
         }
