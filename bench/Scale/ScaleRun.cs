@@ -20,15 +20,16 @@ internal sealed class ScaleRun(
     CancellationToken stop
 ) : IAsyncDisposable
 {
+    /// <summary>A join after a backup would reuse its checkpoint, and so do less.</summary>
     public static readonly string[] Steps =
     [
         "import",
         "index",
         "filter",
         "copy",
+        "join",
         "backup",
         "restore",
-        "join",
         "restart",
         "drop",
     ];
@@ -261,7 +262,12 @@ internal sealed class ScaleRun(
     private async Task ServesLastAsync(IPEndPoint node, ServerProcess process)
     {
         _meter.Add(process.Id);
-        using var http = new HttpClient { DefaultRequestHeaders = { { "Raft-Consistency", "local" } } };
+
+        // Without the rows, the node would ask the leader.
+        using var http = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false })
+        {
+            DefaultRequestHeaders = { { "Raft-Consistency", "local" }, { "Raft-Forward", "never" } },
+        };
         await Until.SoonAsync(
             $"{node} has the last row",
             [process, _servers.Process(0)],

@@ -12,7 +12,10 @@ internal sealed class JsonServer(IPEndPoint address)
     /// <summary>The body of each row.</summary>
     public static readonly string Row = $$"""{"text":"{{ISitePair.Text}}"}""";
 
-    private static readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+    private static readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false })
+    {
+        Timeout = TimeSpan.FromMinutes(10),
+    };
 
     public string Url => $"http://{address}";
 
