@@ -39,6 +39,18 @@ spec:
       {{- end }}
     spec:
       {{- include "raftcluster.pod" . | nindent 6 }}
+      {{- /* A rule that keeps the voters apart would also keep the replicas off their machines. */}}
+      {{- with omit (.Values.affinity | default dict) "podAntiAffinity" }}
+      affinity: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - maxSkew: 1
+          topologyKey: {{ . }}
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { {{ $selector }} }
+        {{- end }}
       containers:
         - name: node
           {{- include "raftcluster.container" . | nindent 10 }}
