@@ -39,7 +39,10 @@ internal sealed partial class RaftCore
             {
                 // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
                 var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
-                return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
+
+                // The library reports the request's own end. A leader that only polls needs what a feeder has brought.
+                var fed = request is { PreviousIndex: 0 } && IsReplica ? Progress.Committed : 0;
+                return new AppendReply(result.Term, Math.Max(result.Value.LastIndex, fed), (byte)result.Value.Result)
                 {
                     Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
                     // From these two, the leader decides whether to hand over its leadership, and to whom.

@@ -42,6 +42,11 @@ public sealed class FeederTests
         await UntilFedByAsync(cluster, "n2");
         await AssertAllReadAWriteAsync(cluster);
         Assert.Equal("n1", cluster["r1"].Status.Leader?.Id);
+        await Eventually.HoldsAsync(
+            "the leader sees that all members have its log",
+            () =>
+                cluster["n1"].Status is var status && status.Members.All(each => each.MatchIndex == status.CommitIndex)
+        );
 
         await cluster["n1"].Core.LeadershipChanges.HandOverAsync("n2", Cancellation);
 
