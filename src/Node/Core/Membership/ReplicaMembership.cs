@@ -36,7 +36,7 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
                 var isFresh = freshness.Staleness <= options.MaxStaleness;
                 if (!isFresh && await FindRemovalAsync(round, stop) is { } removal)
                 {
-                    return ExclusionMessages.RemovalOf(options.Node, removal);
+                    return removal;
                 }
             }
         }
@@ -63,7 +63,7 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
 
     public void Dispose() => _client.Dispose();
 
-    private async Task<ConfigurationAt?> FindRemovalAsync(int round, CancellationToken stop)
+    private async Task<string?> FindRemovalAsync(int round, CancellationToken stop)
     {
         var status = consensus.Status;
         Uri[] urls =
@@ -71,17 +71,21 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
             options.Join!,
             .. status.Members.Where(one => one.Configured.IsVoter).Select(one => one.Member.Url),
         ];
-        if (
-            await _client.ListAsync(urls[round % urls.Length], stop)
-                is not MembersReply.Done { Members: { Committed: true } members }
-            || members.Id != options.ClusterId
-            || members.Index < status.Configuration
-        )
+        var url = urls[round % urls.Length];
+        if (await _client.ListAsync(url, stop) is not MembersReply.Done { Members: { Committed: true } members })
         {
             return null;
         }
 
+        if (members.Id != options.ClusterId)
+        {
+            // After a restore or a recovery, this node must not serve the history that has ended.
+            return url == options.Join ? $"{url} belongs to another cluster now" : null;
+        }
+
         var listed = members.ToConfiguration();
-        return listed.Configuration.Find(options.Node)?.Member == options.Self ? null : listed;
+        return members.Index < status.Configuration || listed.Configuration.Find(options.Node)?.Member == options.Self
+            ? null
+            : ExclusionMessages.RemovalOf(options.Node, listed);
     }
 }

@@ -201,8 +201,12 @@ internal static class RecoverCommand
         output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
         output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
 
+        if (folder.Identity is { Replica: true })
+        {
+            output.WriteLine("This was a read replica, so it has no rows of tables without a leader.");
+        }
         // This subfolder exists if the node has a replica of tables without a leader.
-        if (Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName)))
+        else if (Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName)))
         {
             output.WriteLine(
                 "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"

@@ -148,11 +148,21 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             return $"these folders are of different clusters: {string.Join("; ", clusters)}{advice}";
         }
 
+        if (Newest.Identity is { Replica: true } && folders.FirstOrDefault(HasLeaderlessRows) is { } voter)
+        {
+            return $"{Newest.Path} has the newest log, but as a read replica it lacks the tables without a leader that "
+                + $"{voter.Path} has. Name no replica, and lose the newer entries. To get their rows, recover the "
+                + "replica's folder alone as another cluster, and export them";
+        }
+
         return Diverged is []
             ? null
             : "these folders have two histories, because a majority restarted with empty folders. Name only those "
                 + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
     }
+
+    private static bool HasLeaderlessRows(SurvivingFolder folder) =>
+        folder.Identity is { Replica: false } && Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName));
 
     /// <summary>Whether a folder once belonged to the cluster of another. Each attempt adds an epoch.</summary>
     private bool WasRecoveredFromOthers(SurvivingFolder folder) =>
@@ -225,9 +235,16 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     }
 
     // Raft's rule for comparing logs: the one with the newer last entry has every committed entry that any of the
-    // others has. Between equal logs, a sound folder wins, and then the one whose rows have applied more.
-    private static (long, long, bool, long) Rank(SurvivingFolder folder) =>
-        (folder.Last.Term, folder.Last.Index, folder.Damage.IsEmpty, folder.Rows?.Position.Index ?? 0);
+    // others has. Between equal logs, a read replica's loses, a sound folder wins, and then the one whose rows have
+    // applied more.
+    private static (long, long, bool, bool, long) Rank(SurvivingFolder folder) =>
+        (
+            folder.Last.Term,
+            folder.Last.Index,
+            folder.Identity is not { Replica: true },
+            folder.Damage.IsEmpty,
+            folder.Rows?.Position.Index ?? 0
+        );
 
     /// <summary>Gives the folder a new cluster id and epoch, and makes its node the only member.</summary>
     private NodeIdentity RewriteIdentity(SurvivingFolder chosen, DateTimeOffset now)
