@@ -12,7 +12,7 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class ListIterator(ReadView view, byte[] from, byte[] to, bool descending, bool fillsCache)
     : IRangeIterator
 {
-    private const int WatchedMoves = 16;
+    private const int WatchedMoves = 1024;
 
     // A move that has passed this many removed rows has found a gap. Opening a cursor counts too, so neighbours merge.
     private const int MinGapCost = 128;

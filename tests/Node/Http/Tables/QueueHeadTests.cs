@@ -28,6 +28,21 @@ public sealed class QueueHeadTests
     }
 
     [Fact]
+    public async Task Poll_jumps_also_behind_rows_that_are_stuck_at_the_front()
+    {
+        await using var node = await StartAsync();
+        await node.FillAsync("r", 1000, at => $$"""{"n":{{at}}}""");
+        await DeleteAsync(node, 50, 949);
+
+        Assert.Equal("r0999", await node.KeysAsync("limit=1&where=n:gt:50"));
+
+        using var view = node.Store.Read();
+        var before = ScannedKeys.Tombstones;
+        Assert.Equal(51, view.List("t", KeyRange.All, view.Position.Revision, descending: false).Count());
+        Assert.Equal(before, ScannedKeys.Tombstones);
+    }
+
+    [Fact]
     public async Task First_list_after_a_large_delete_reads_none_of_its_rows()
     {
         await using var node = await StartAsync();

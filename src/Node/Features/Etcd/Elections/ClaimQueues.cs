@@ -152,7 +152,14 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         var laterClaims = new PriorityQueue<CachedClaim, long>();
         var pace = new Pace(reads);
         Row? predecessor = null;
-        foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), completeUpTo))
+        foreach (
+            var row in view.List(
+                TableNames.KeyValue,
+                KeyRange.Prefix(queue.Prefix.Memory),
+                completeUpTo,
+                descending: false
+            )
+        )
         {
             Interlocked.Increment(ref _rowsRead);
 

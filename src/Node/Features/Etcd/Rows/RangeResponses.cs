@@ -112,7 +112,8 @@ internal static class RangeResponses
 
         // The row that would be returned last is on top, where a better one replaces it.
         var kept = new PriorityQueue<Row, Row>(Comparer<Row>.Create((left, right) => order.Compare(right, left)));
-        foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
+        var keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        foreach (var row in rows.List(TableNames.KeyValue, keys, revision, descending: false))
         {
             response.Count++;
             var isMatch = MatchesFilters(request, row);
