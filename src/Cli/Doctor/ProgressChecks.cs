@@ -14,11 +14,7 @@ internal static class ProgressChecks
         var causes = nodes.Select(node => CauseAt(node, leader)).OfType<Finding>().ToList();
         var explained = causes
             .Select(cause => cause.Node)
-            .Concat(
-                nodes
-                    .Where(node => node.WhyNotWorking(leader) is not null)
-                    .Select(node => node.Name)
-            )
+            .Concat(nodes.Where(node => node.WhyNotWorking(leader) is not null).Select(node => node.Name))
             .ToHashSet();
 
         // Only a leader or a candidate measures round trips. A follower's are from a time when it was one.

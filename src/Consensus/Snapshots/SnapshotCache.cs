@@ -76,7 +76,11 @@ internal sealed class SnapshotCache(
         }
 
         var copy = await OwnThread.RunAsync(Make);
-        _verifying = WhenEndedAsync(_verifying, copy.Verified);
+        _verifying = BackgroundTasks.WatchAsync(
+            "snapshot transfer",
+            OnFailure.Log,
+            WhenEndedAsync(_verifying, copy.Verified)
+        );
         lock (_gate)
         {
             _copies.Add(copy);

@@ -142,6 +142,14 @@ internal static class ReadAdmission
     private static Problem FutureRevision(RowsQuery read) =>
         Problem.Malformed(read.RevisionField, $"revision {read.Revision} has not happened yet");
 
+    /// <summary>Waits until this node is as fresh as the request's level asks; returns the error if it can't.</summary>
+    public static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request, Deadline deadline) =>
+        await request.Node.Gate.OpenAsync(request.Options.ReadFreshness, deadline.Token)
+            is not ReadGateResult.Open
+                and var closed
+            ? Rejection(closed, request.Options)
+            : null;
+
     /// <summary>Waits until this node has applied every acknowledged write; returns the error if it can't.</summary>
     public static async ValueTask<Problem?> CatchUpAsync(RequestContext request, Deadline deadline) =>
         await request.Node.Gate.ConfirmAsync(deadline.Token) is not ReadGateResult.Open and var closed

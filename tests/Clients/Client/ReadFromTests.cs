@@ -155,10 +155,7 @@ public sealed class ReadFromTests : HttpMessageHandler
             ("forbidding", "/v1/cluster") => (403, """{"status":403,"code":"forbidden"}"""),
             ("foreign", _) when request.Headers.Contains("Raft-Session") => (400, """{"field":"Raft-Session"}"""),
             (_, "/v1/changes") => (200, $$"""{"event":"progress","revision":{{(int)host[0]}}}""" + "\n"),
-            _ => (
-                200,
-                $$"""{"node":"a","role":"follower","leader":{{leader}},"members":[{{members}}]}"""
-            ),
+            _ => (200, $$"""{"node":"a","role":"follower","leader":{{leader}},"members":[{{members}}]}"""),
         };
         var session = new History(state is "foreign" ? 2u : 1u, 5).At(7).ToString();
         return Script.Response(

@@ -37,7 +37,7 @@ internal static class HealthPages
                 {
                     // The staleness is an upper bound, which also grows while nothing is written.
                     using var deadline = Deadline.Start(_confirmTimeout, call.Api);
-                    _ = await call.Api.Gate.ConfirmAsync(deadline.Token);
+                    _ = await ReadAdmission.CatchUpAsync(call, deadline);
                 }
 
                 var probesDisk = !excluded.Contains("store");

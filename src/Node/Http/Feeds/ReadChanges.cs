@@ -83,8 +83,7 @@ internal static class ReadChanges
             problem = query.Check(call, out _) ?? await SessionCheck.SettleAsync(call, deadline);
             if (problem is null && StartsInSession(call, query))
             {
-                var result = await call.Api.Gate.OpenAsync(call.Options.ReadFreshness, deadline.Token);
-                problem = result == ReadGateResult.Open ? null : ReadAdmission.Rejection(result, call.Options);
+                problem = await ReadAdmission.WaitUntilFreshAsync(call, deadline);
             }
         }
 
