@@ -14,6 +14,10 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
     private static readonly TimeSpan _requestTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan _maxFirstWait = TimeSpan.FromSeconds(1);
 
+    // Nodes that are as near as the quickest may still have to connect. Without a wait for them, all short programs
+    // and all feeds of a start would use the first endpoint.
+    private static readonly TimeSpan _waitForEquals = TimeSpan.FromMilliseconds(60);
+
     private readonly TaskCompletionSource _firstResult = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Call _probe = new(HttpMethod.Get, NodeMonitor.ProbeTarget)
     {
@@ -28,7 +32,7 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
     private Uri[] _members = [];
 
     /// <summary>
-    /// Starts a survey if one is due. Only a client's first reads wait, until the quickest node has responded.
+    /// Starts a survey if one is due. Only a client's first reads wait, until the near nodes have responded.
     /// </summary>
     /// <param name="caller">Lists the members with its token, because a client of many users may have none.</param>
     /// <param name="timeout">The timeout of the read.</param>
@@ -71,11 +75,15 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
 
         Uri[] addresses = [.. options.Endpoints.Union(_members)];
         balancer.BeginSurvey(addresses);
-        await Task.WhenAll(addresses.Select(address => ProbeAsync(caller.Sender, address)))
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var anyReady = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var probes = Task.WhenAll(addresses.Select(address => ProbeAsync(caller.Sender, address, anyReady)));
+        await Task.WhenAny(probes, anyReady.Task);
+        await probes.WaitAsync(_waitForEquals, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _firstResult.TrySetResult();
+
+        await probes.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Volatile.Write(ref _endedAt, options.Time.GetTimestamp());
         Volatile.Write(ref _isRunning, false);
-        _firstResult.TrySetResult();
     }
 
     private async Task ListAsync(Dispatcher caller)
@@ -110,7 +118,7 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
         }
     }
 
-    private async Task ProbeAsync(AttemptSender sender, Uri address)
+    private async Task ProbeAsync(AttemptSender sender, Uri address, TaskCompletionSource anyReady)
     {
         // The first probe may have had to connect.
         if (await TimeAsync() is (_, var first) && await TimeAsync() is var (shown, second))
@@ -118,7 +126,7 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
             balancer.RecordReady(address, _members.Contains(address), shown, first < second ? first : second);
             if (balancer.Count > 0)
             {
-                _firstResult.TrySetResult();
+                anyReady.TrySetResult();
             }
         }
         else

@@ -44,6 +44,21 @@ public sealed class ReadFromTests : HttpMessageHandler
     }
 
     [Fact]
+    public async Task First_read_waits_for_a_near_node_that_is_still_connecting()
+    {
+        _states["c"] = "holding";
+        using var client = Open();
+
+        var first = ReadAsync(client);
+        await Eventually.HoldsAsync("the other two are ready", () => client.Connection.Balancer!.Count == 2);
+        Assert.False(first.IsCompleted);
+        _release.SetResult();
+        await first;
+
+        Assert.Equal(3, client.Connection.Balancer!.Count);
+    }
+
+    [Fact]
     public async Task Reads_follow_members_that_come_and_go()
     {
         using var client = Open();

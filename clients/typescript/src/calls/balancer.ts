@@ -28,6 +28,7 @@ const SURVEY_INTERVAL = 10_000
 const DEGRADED_INTERVAL = 2000
 const LIST_INTERVAL = 30_000
 const PROOF_LIFETIME = 60_000
+const WAIT_FOR_EQUALS = 60
 const MAXIMUM_FIRST_WAIT = 1000
 export const SURVEY_TIMEOUT = 3000
 
@@ -65,7 +66,7 @@ export class Balancer {
     return this.#eligible.length
   }
 
-  /** Starts a survey if one is due. Only a client's first reads wait, until the quickest node has responded. */
+  /** Starts a survey if one is due. Only a client's first reads wait, until the near nodes have responded. */
   async refresh(list: ListMembers, timeout: number, signal: AbortSignal | undefined): Promise<void> {
     const isDegraded = this.#hasLostNode || this.count === 0
     if (now() - this.#surveyedAt >= (isDegraded ? DEGRADED_INTERVAL : SURVEY_INTERVAL)) {
@@ -145,7 +146,9 @@ export class Balancer {
     const roundTrips = [...known?.roundTrips.slice(-2) ?? [], first.roundTrip, second.roundTrip]
     this.#ready.set(url, Object.assign(known ?? { url, reads: 0 }, { id: second.id, roundTrips, probedAt: now() }))
     this.#select()
-    this.#endFirstWait()
+
+    // Nodes that are as near may still have to connect. All feeds of a start would otherwise use the first one.
+    if (this.#onResult) after(WAIT_FOR_EQUALS, () => this.#endFirstWait())
   }
 
   async #probe(url: string): Promise<{ id: string, roundTrip: number } | undefined> {
