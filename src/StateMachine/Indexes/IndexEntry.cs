@@ -7,4 +7,7 @@ public readonly record struct IndexEntry(ReadOnlyMemory<byte> Key, ReadOnlyMemor
 {
     /// <summary>The bytes of both keys.</summary>
     public int Length => Key.Length + Row.Length;
+
+    /// <summary>The bytes of its row's value. Only the leader knows them, while it plans a build's steps.</summary>
+    public int RowBytes { get; init; }
 }

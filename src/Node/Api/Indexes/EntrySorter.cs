@@ -14,8 +14,8 @@ namespace RaftCluster.Node.Api;
 /// <param name="runBytes">The memory for one run, and later for reading ahead in all of them.</param>
 internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
 {
-    // A record has the lengths of the entry's two keys, their checksum, and then those keys.
-    private const int HeaderLength = 3 * sizeof(int);
+    // A record has the lengths of the entry's two keys and of its row, the keys' checksum, and then those keys.
+    private const int HeaderLength = 4 * sizeof(int);
     private const int FileBufferBytes = 64 << 10;
 
     private static readonly Comparer<IEnumerator<IndexEntry>> _byCurrent = Comparer<IEnumerator<IndexEntry>>.Create(
@@ -39,7 +39,8 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
         }
 
         _offsets.Add(_records.WrittenCount);
-        _records.Write(MemoryMarshal.AsBytes<int>([entry.Key.Length, entry.Row.Length, ChecksumOf(entry)]));
+        ReadOnlySpan<int> header = [entry.Key.Length, entry.Row.Length, entry.RowBytes, ChecksumOf(entry)];
+        _records.Write(MemoryMarshal.AsBytes(header));
         _records.Write(entry.Key.Span);
         _records.Write(entry.Row.Span);
     }
@@ -93,7 +94,10 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
     private static IndexEntry EntryIn(ReadOnlyMemory<byte> record)
     {
         var keyEnd = HeaderLength + KeyIn(record.Span).Length;
-        return new IndexEntry(record[HeaderLength..keyEnd], record[keyEnd..LengthOf(record.Span)]);
+        return new IndexEntry(record[HeaderLength..keyEnd], record[keyEnd..LengthOf(record.Span)])
+        {
+            RowBytes = BitConverter.ToInt32(record.Span[(2 * sizeof(int))..]),
+        };
     }
 
     private void SortRun() =>

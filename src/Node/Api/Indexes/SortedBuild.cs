@@ -66,7 +66,7 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
             bytes += IRowMeter.BytesPerKey + key.Length + value.Length;
             if (index.EntryOf(key, value.ToArray()) is { } entry)
             {
-                _sorter.Add(new IndexEntry(entry, key.ToArray()));
+                _sorter.Add(new IndexEntry(entry, key.ToArray()) { RowBytes = value.Length });
             }
 
             return true;
@@ -80,9 +80,8 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
         var entries = new List<IndexEntry>(EntriesPerStep);
 
         // Applying the step may have to read each row again, so long rows make short steps.
-        var size = rows.SizeOf(table);
-        var max = Math.Min(1 + (Operation.StepIndex.MaxBytes * (size.Rows + 1) / (size.Bytes + 1)), EntriesPerStep);
-        for (var (taken, bytes) = (0, 0); taken < max && bytes < BytesPerStep; taken++)
+        var (taken, bytes, rowBytes) = (0, 0, 0L);
+        while (taken++ < EntriesPerStep && bytes < BytesPerStep && rowBytes < Operation.StepIndex.MaxBytes)
         {
             if (!sorted.MoveNext())
             {
@@ -91,6 +90,7 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
 
             var (key, row) = sorted.Current;
             bytes += sorted.Current.Length;
+            rowBytes += sorted.Current.RowBytes;
 
             // An earlier leader has added entries in this order, so the first missing one ends the search for them.
             var isAdded =

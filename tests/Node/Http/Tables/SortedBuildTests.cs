@@ -96,6 +96,27 @@ public sealed class SortedBuildTests
         Assert.Equal($"""["r{Rows - value:d4}","z"]""", duplicates);
     }
 
+    [Fact]
+    public async Task Step_ends_after_a_few_long_rows_among_many_short_ones()
+    {
+        await using var node = await IndexedTable.StartAsync(""",{"name":"text","type":"string","nullable":true}""");
+        node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
+        await node.FillAsync("r", Rows, at => $$"""{"u":"short{{at}}"}""");
+        for (var at = 0; at < 6; at++)
+        {
+            await node.RowAsync($"z{at}", $$"""{"u":"long{{at}}","text":"{{new string('x', 600_000)}}"}""");
+        }
+
+        await node.IndexAsync("u", unique: false, "u");
+        await using var builder = new IndexBuilder(node.Services);
+        while (await EntriesAsync(node) == 0)
+        {
+            Assert.True(await builder.StepAsync(Cancellation));
+        }
+
+        Assert.Equal(2, await EntriesAsync(node));
+    }
+
     [Theory, InlineData(50), InlineData(5000), InlineData(1 << 20)]
     public void Sorter_merges_any_number_of_runs_and_leaves_no_file(int runBytes)
     {
