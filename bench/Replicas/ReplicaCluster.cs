@@ -33,7 +33,7 @@ internal sealed class ReplicaCluster(string program, string folder, Cancellation
     public async Task StartAsync(Func<int, ServerHost> hostOf, params string[] options)
     {
         // All nodes share this machine's processors, and an election would spoil the figures.
-        _voters = new RaftServers(program, folder, ["--insecure", "--election-timeout", "2s", .. options])
+        _voters = new RaftServers(program, folder, ["--insecure", "--election-timeout", "5s", .. options])
         {
             HostOf = hostOf,
             OptionsOf = _ => ["--zone", "home"],
@@ -41,12 +41,25 @@ internal sealed class ReplicaCluster(string program, string folder, Cancellation
             JoinOptions = ["--replica", "--zone", "far"],
         };
         await Voters.StartAsync(stop);
-        if (await Voters.LeaderAsync(stop) != 0)
-        {
-            await Voters.TransferAsync(0, stop);
-        }
-
-        Load.Fill(Leader);
+        Load.Write(
+            await Voters.NodeAsync(Via.Leader, stop),
+            Work.Transaction,
+            1,
+            0,
+            Load.Rows.Count,
+            WorkNames.TransactionKeys
+        );
+        await Until.AnsweredAsync(
+            "the first voter leads",
+            [],
+            async () =>
+            {
+                using var body = new StringContent("""{"to":"n1"}""");
+                using var response = await _http.PostAsync(new Uri($"http://{Leader}/v1/cluster/leader"), body, stop);
+                return await Voters.LeaderAsync(stop) == 0 ? Leader : null;
+            },
+            stop
+        );
     }
 
     /// <summary>Starts a replica, and waits until it is ready.</summary>
