@@ -157,7 +157,7 @@ internal sealed class GlobalOptions
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
             Endpoints = endpoints,
-            ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM")) switch
+            ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM"))?.ToLowerInvariant() switch
             {
                 null or "" => null,
                 "leader" => Client.ReadFrom.Leader,

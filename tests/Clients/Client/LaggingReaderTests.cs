@@ -17,6 +17,9 @@ public sealed class LaggingReaderTests : IAsyncLifetime
         (_leader, _follower) = await TestNode.PairAsync();
         _leader.Consensus.EntryFormat = EntryFormats.OfTimelines;
         await _leader.PutAsync("k", "old");
+
+        // A node that has never caught up is not ready, and gets no reads.
+        await Eventually.HoldsAsync("it is ready", async () => (await _follower.GetAsync("/readyz")).Status == 200);
         _follower.Consensus.IsCutOff = true;
         _session = (await _leader.PutAsync("k", "new"))["Raft-Session"];
     }
@@ -41,7 +44,7 @@ public sealed class LaggingReaderTests : IAsyncLifetime
         Assert.Equal(_leader.Store.Applied.Revision, rows.Revision);
     }
 
-    [Theory, InlineData("listed", 0, "old"), InlineData("near", 2, "")]
+    [Theory, InlineData("listed", 0, "old"), InlineData("Listed", 0, "old"), InlineData("near", 2, "")]
     public async Task Raftctl_reads_where_it_is_told(string from, int exitCode, string value)
     {
         // The first endpoint, which would serve the read by default, is not ready.
