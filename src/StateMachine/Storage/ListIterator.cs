@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
@@ -20,6 +22,7 @@ internal sealed class ListIterator(ReadView view, byte[] from, byte[] to, bool d
 
     // Each part gets a cursor of its own, because only a bound keeps RocksDB from walking on through removed rows.
     private readonly List<(byte[] From, byte[] To)> _parts = view.Database.Gaps.PartsOf(view, from, to);
+    private readonly ArrayBufferWriter<byte> _lastKey = new();
     private Cursor? _cursor;
     private int _opened;
     private long _moves;
@@ -38,11 +41,13 @@ internal sealed class ListIterator(ReadView view, byte[] from, byte[] to, bool d
             return Move();
         }
 
-        var left = _cursor?.Key.ToArray();
+        _lastKey.ResetWrittenCount();
+        _lastKey.Write(_cursor is null ? [] : _cursor.Key);
         _cost = -ScannedKeys.Tombstones;
         var hasRow = Move();
         if (_cost + ScannedKeys.Tombstones >= MinGapCost)
         {
+            var left = _lastKey.WrittenCount == 0 ? null : _lastKey.WrittenSpan.ToArray();
             var reached = hasRow ? _cursor!.Key.ToArray() : null;
             var (lower, upper) = descending ? (reached, left) : (left, reached);
             view.Database.Gaps.OnFound(lower is null ? from : [.. lower, 0], upper ?? to, view.Position.Revision);
