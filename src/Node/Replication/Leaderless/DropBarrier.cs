@@ -19,7 +19,6 @@ internal sealed class DropBarrier(LeaderlessServices services)
     /// <param name="layout">
     /// Its last layout (the owners of each partition); null for a table that all voters store.
     /// </param>
-    /// <param name="timeoutForAll">How long to wait for all members.</param>
     /// <returns>Whether those majorities reject the table; false if the wait is cancelled before that.</returns>
     public async Task<bool> WaitAsync(
         long table,

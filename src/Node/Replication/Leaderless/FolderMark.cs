@@ -17,13 +17,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Position">The last entry of its log that changed rows in that run; 0 for none.</param>
 internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 {
-    /// <summary>The length of a written mark.</summary>
     public const int Length = 3 * sizeof(long);
 
-    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     public static FolderMark Read(ref SpanReader reader) => new(reader.U64(), reader.U64(), reader.I64());
 
-    /// <summary>Writes the mark in <see cref="Length"/> bytes.</summary>
     public void Write(BinaryWriter writer)
     {
         writer.Write(Disk);

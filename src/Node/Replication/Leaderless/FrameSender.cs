@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// gossip state. <see cref="FolderGuard"/> uses it to detect a folder that was rolled back or is from before a
 /// recovery. Nodes before 0.4.0 neither send nor read it.
 /// </summary>
-/// <param name="Node">The sender's name.</param>
 /// <param name="History">The id of its cluster's history. A restore or a recovery starts a new history.</param>
 /// <param name="SenderMark">How far the sender's replica has written.</param>
 /// <param name="ReceiverMark">
@@ -50,7 +49,6 @@ internal sealed record FrameSender(
         writer.Write(bytes);
     }
 
-    /// <summary>Returns the encoded gossip state, followed by the encoding of this sender.</summary>
     public byte[] EncodeAfter(byte[] gossipState)
     {
         // The capacity is an estimate: two marks, and as much again for the other fields.

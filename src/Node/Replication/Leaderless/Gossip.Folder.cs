@@ -41,7 +41,6 @@ internal sealed partial class Gossip
         }
     }
 
-    /// <summary>Whether the replica existed before this process started.</summary>
     public bool ExistedBeforeStart
     {
         get

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </content>
 internal sealed partial class Gossip
 {
-    /// <summary>Whether this process has received another replica's gossip state.</summary>
     private volatile bool _hasReceivedFrame;
 
     /// <summary>

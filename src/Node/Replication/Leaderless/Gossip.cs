@@ -22,7 +22,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 /// <param name="nodes">The members according to this node's Raft log.</param>
 /// <param name="tables">The table definitions, which learn of the drops that the folder has stored.</param>
-/// <param name="local">Opens this node's replica.</param>
 internal sealed partial class Gossip(
     LeaderlessOptions options,
     IReplicaNodes nodes,
@@ -48,7 +47,6 @@ internal sealed partial class Gossip(
 
     public GossipState State => Newest().State;
 
-    /// <summary>The newest state, encoded for a frame.</summary>
     public byte[] Encoded => Newest().Encoded;
 
     /// <summary>The state and its encoding, read atomically.</summary>
@@ -64,7 +62,6 @@ internal sealed partial class Gossip(
     /// <summary>The current voters and learners.</summary>
     public ReplicaNodes Membership => State.Members;
 
-    /// <summary>The names of all members, voting or not.</summary>
     public ImmutableArray<string> MemberNames => Newest().MemberNames;
 
     /// <summary>The replica set of the tables that all voters store.</summary>

@@ -88,7 +88,6 @@ internal sealed record GossipState(
         && MinGeneration >= other.MinGeneration
         && TimestampFloor >= other.TimestampFloor;
 
-    /// <summary>Encodes the state, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
     {
         using var bytes = new MemoryStream();

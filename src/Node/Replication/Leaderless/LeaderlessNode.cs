@@ -34,9 +34,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     private readonly PartitionJobs _jobs;
     private readonly LeavingGate _leaving;
 
-    /// <summary>Creates the components, and starts the background loop.</summary>
-    /// <param name="nodes">The members that store replicas, and the connections to them.</param>
-    /// <param name="store">The state machine, which has the table definitions.</param>
     public LeaderlessNode(
         LeaderlessOptions options,
         IReplicaNodes nodes,
@@ -119,16 +116,13 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Whether a write to this node's replica waits for the disk.</summary>
     public bool IsWriting => _local.Current?.Files.IsSyncing == true;
 
-    /// <summary>Shows and changes which members own the partitions of placed tables.</summary>
     public Placement Placement { get; }
 
     /// <summary>Sends rows of partitions that this node does not own to their owners.</summary>
     public HintedRowDelivery HintedRows { get; }
 
-    /// <summary>Removes tombstones that are no longer needed.</summary>
     public TombstoneSweep Sweep { get; }
 
-    /// <summary>Frees the disk space of removed rows.</summary>
     public SpaceReclaimer Reclaimer { get; }
 
     /// <summary>
@@ -160,22 +154,16 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 
     public LeaderlessServices Services => _services;
 
-    /// <summary>Reads and writes single rows.</summary>
     public LeaderlessRows Rows { get; }
 
-    /// <summary>Reads ranges of rows.</summary>
     public RowPages Pages { get; }
 
-    /// <summary>The operators' commands on all replicas.</summary>
     public ReplicaAdmin Admin { get; }
 
-    /// <summary>Waits until the other replicas know of a drop.</summary>
     public DropBarrier Drops => new(_services);
 
-    /// <summary>The memory budget for large records.</summary>
     public MemoryBudget Memory => _services.Memory;
 
-    /// <summary>The counters of requests and repairs.</summary>
     public ReplicaMetrics Metrics => _services.Metrics;
 
     public int TableCount => Tables.Leaderless.Count;
@@ -212,7 +200,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>How many rows of this node's replica have several concurrent versions.</summary>
     public int OpenConflicts => _local.Current?.Conflicts.Count ?? 0;
 
-    /// <summary>How often a row has acquired several versions, in the tables with this conflict rule.</summary>
     public long FoundConflicts(ConflictRule rule) =>
         _local.Current is { } replica
             ? Tables

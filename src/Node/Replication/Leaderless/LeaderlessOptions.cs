@@ -5,8 +5,6 @@ using RaftCluster.Node.Platform.Space;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>The settings of a node's tables without a leader.</summary>
-/// <param name="Node">This node's name.</param>
-/// <param name="Data">Its data folder.</param>
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
     /// <summary>
@@ -53,7 +51,6 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>How many bytes per second all background comparisons may read together.</summary>
     public long CompareRate { get; init; } = 32 << 20;
 
-    /// <summary>How far clocks may differ.</summary>
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>The memory budget for the large records of running requests.</summary>
@@ -62,7 +59,6 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>The budget for requests that wait to be sent to other replicas.</summary>
     public MemoryBudget QueueMemory { get; init; } = new NodeBudgets().ReplicaQueues;
 
-    /// <summary>Whether the disk is below its reserve.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
     /// <summary>Whether a low disk still has space for the repairs that reads wait for.</summary>
@@ -71,7 +67,6 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>Ends the node with an exit code and a message.</summary>
     public Action<int, string> Stop { get; init; } = FailStop.Now;
 
-    /// <summary>How many bytes the disk has left.</summary>
     public Func<long> FreeBytes { get; init; } = static () => long.MaxValue;
 
     /// <summary>Divides the disk's free space among the stores that share it.</summary>
@@ -80,7 +75,6 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>The source of random ids, threads and storage, which a simulation replaces.</summary>
     public ReplicaEnvironment Environment { get; init; } = ReplicaEnvironment.Real;
 
-    /// <summary>Builds the settings from a node's options, its data folder and the monitor of its disk space.</summary>
     public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) =>
         new(options.Node, data)
         {

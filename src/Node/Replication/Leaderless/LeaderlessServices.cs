@@ -11,16 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// request. A table is either stored by all voters, or placed: split into partitions, whose owners its layout lists.
 /// Its id is <c>table.Created</c>, the revision that created it.
 /// </summary>
-/// <param name="Options">The settings.</param>
-/// <param name="Tables">The table definitions.</param>
-/// <param name="Local">Opens this node's replica.</param>
 /// <param name="Gossip">The members, and the progress of tombstone sweeps.</param>
 /// <param name="Guard">Detects that the replica's folder was rolled back, or is from before a recovery.</param>
-/// <param name="Peers">The connections to the other replicas.</param>
 /// <param name="Layouts">Which members own the partitions of placed tables.</param>
 /// <param name="Abandoned">Blocks this node's rows of a table that has continued without its disk.</param>
-/// <param name="Time">The clock.</param>
-/// <param name="Logger">Where operators are warned.</param>
 internal sealed record LeaderlessServices(
     LeaderlessOptions Options,
     TableRouter Tables,
@@ -34,19 +28,15 @@ internal sealed record LeaderlessServices(
     ILogger Logger
 )
 {
-    /// <summary>The counters of requests and repairs.</summary>
     public ReplicaMetrics Metrics { get; } = new();
 
-    /// <summary>Assigns timestamps to writes.</summary>
     public ReplicaClock Clock { get; } = new(Time, Options.MaxClockSkew);
 
-    /// <summary>The memory budget for large records.</summary>
     public MemoryBudget Memory => Options.RecordMemory;
 
     /// <summary>The rate limit of comparisons and sweeps. With a capacity of 0, idle time saves up no burst.</summary>
     public TokenBucket CompareRateLimit { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
 
-    /// <summary>The rate limit of partition moves.</summary>
     public TokenBucket MoveRateLimit { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
 
     /// <summary>Detects a rollback of this node's folder, by other members that remember how far it wrote.</summary>
@@ -72,7 +62,6 @@ internal sealed record LeaderlessServices(
             Abandoned.BlocksAny
         );
 
-    /// <summary>Opens this node's replica of a table for a client's request.</summary>
     public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {
         // A folder that was restored from an old disk snapshot would serve old rows as current. Other members remember
@@ -120,7 +109,6 @@ internal sealed record LeaderlessServices(
         return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded() : options.CheckAgainst(n);
     }
 
-    /// <summary>Prepares the merge of a record into this node's replica.</summary>
     public IncomingMerge PrepareMerge(in ReplicaRequest write) => new(write, this);
 
     /// <summary>

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </param>
 internal readonly record struct PingReply(long Time, bool HasUndeliveredRows)
 {
-    /// <summary>Reads a response.</summary>
     public static PingReply Of(ReplicaResponse response) =>
         new(BitConverter.ToInt64(response.Record.Span), response.Record.Span[sizeof(long)..] is [1, ..]);
 

@@ -24,7 +24,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 internal sealed class ReplicaBackup : IReplicaRows
 {
-    /// <summary>This many bytes may be written to a file even on a low disk.</summary>
     private const long BytesAllowedOnLowDisk = 1 << 20;
 
     private const int FileBufferBytes = 128 << 10;

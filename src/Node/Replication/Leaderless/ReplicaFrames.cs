@@ -15,8 +15,6 @@ internal static class ReplicaFrames
     /// <summary>A response is <c>kind:u8, completeness:u8, length:i32, record</c>.</summary>
     private const int MinResponseLength = sizeof(byte) + sizeof(byte) + sizeof(int);
 
-    /// <summary>Writes a frame of requests.</summary>
-    /// <param name="gossipState">The sender's <see cref="GossipState"/>.</param>
     public static byte[] EncodeRequests(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaRequest> requests)
     {
         var length = Frame.HeadLength + PrefixLengthOf(gossipState);
@@ -57,7 +55,6 @@ internal static class ReplicaFrames
         return (gossipState, requests);
     }
 
-    /// <summary>Writes a frame of responses.</summary>
     public static byte[] EncodeResponses(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaResponse> responses)
     {
         var length = Frame.HeadLength + PrefixLengthOf(gossipState);

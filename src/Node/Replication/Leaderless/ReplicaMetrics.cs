@@ -4,16 +4,13 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The counters of this node's requests and repairs in tables without a leader.</summary>
 internal sealed class ReplicaMetrics
 {
-    /// <summary>Read repairs: reads that found differing replicas.</summary>
     public Tally ReadRepairs { get; } = new();
 
     /// <summary>Rows that hinted handoff delivered to replicas which had missed them.</summary>
     public Tally HandoffRepairs { get; } = new();
 
-    /// <summary>Rows that a comparison exchanged.</summary>
     public Tally ComparisonRepairs { get; } = new();
 
     /// <summary>Partitions that were moved to this node.</summary>
@@ -25,19 +22,15 @@ internal sealed class ReplicaMetrics
     /// <summary>Tombstones that this replica has removed.</summary>
     public Tally Forgotten { get; } = new();
 
-    /// <summary>Requests that reached their quorum.</summary>
     public Tally Done { get; } = new();
 
     /// <summary>Sloppy writes that were accepted with fewer replicas than their quorum.</summary>
     public Tally Sloppy { get; } = new();
 
-    /// <summary>Requests that reached too few replicas.</summary>
     public Tally TooFew { get; } = new();
 
-    /// <summary>Writes whose outcome is unknown.</summary>
     public Tally Unknown { get; } = new();
 
-    /// <summary>Requests that were rejected for another reason.</summary>
     public Tally Rejected { get; } = new();
 
     /// <summary>How often a request or a sweep met a record that can't be read.</summary>
@@ -60,7 +53,6 @@ internal sealed class ReplicaMetrics
         return row;
     }
 
-    /// <summary>Counts the outcome of a request, and returns it.</summary>
     public RowOutcome CountOutcome(RowOutcome outcome)
     {
         var tally = outcome switch

@@ -37,7 +37,6 @@ internal sealed class ReplicaPeers(
         _windows.GetOrAdd(node, _ => new PageWindow(() => QueueTo(node, PeerChannel.CopyComparisons).RoundTrip, time));
 
     /// <summary>Sends a request to another replica.</summary>
-    /// <param name="node">The other node.</param>
     /// <param name="channel">The connection to use; by default the one for background work.</param>
     /// <param name="keepsRecord">
     /// If false, the returned record is cut to one byte. That saves memory for a caller that only needs to know whether
@@ -60,8 +59,6 @@ internal sealed class ReplicaPeers(
     }
 
     /// <summary>Sends many requests to another replica, batched into few frames.</summary>
-    /// <param name="node">The other node.</param>
-    /// <param name="channel">The connection to use.</param>
     /// <param name="keepsRecords">
     /// If false, each returned record is cut to one byte, as in <see cref="RequestAsync"/>. A page of short local rows
     /// could otherwise fetch any amount of long records.

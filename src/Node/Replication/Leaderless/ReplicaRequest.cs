@@ -84,7 +84,6 @@ internal enum ReplicaRequestKind : byte
 }
 
 /// <summary>A request from one replica of a table without a leader to another.</summary>
-/// <param name="Kind">The kind of request.</param>
 /// <param name="StorageKey">The row's storage key: its partition's id, followed by its key.</param>
 /// <param name="Argument">
 /// A number whose meaning depends on the kind. For a read or a comparison, it is the hash of what the sender already
@@ -138,10 +137,8 @@ internal readonly record struct ReplicaRequest(
     public static ReplicaRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, ReadPoint readAt) =>
         new(ReplicaRequestKind.Write, storageKey, (ulong)readAt.Generation, record) { SetAsides = readAt.SetAsides };
 
-    /// <summary>Returns a copy of this write with <see cref="IsAwaitedByRead"/> set.</summary>
     public ReplicaRequest AwaitedByRead() => this with { Argument = Argument | AwaitedByReadFlag };
 
-    /// <summary>Creates a request that refers to a table or a partition, and to no row.</summary>
     public static ReplicaRequest ForTable(ReplicaRequestKind kind, long table) =>
         new(kind, StorageKeys.Of(table, []), Argument: 0, Record: default);
 }

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The kinds of responses that one replica of a table without a leader sends to another.</summary>
 internal enum ReplicaResponseKind : byte
 {
     /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>
@@ -19,7 +18,6 @@ internal enum ReplicaResponseKind : byte
     Stored = 3,
 }
 
-/// <summary>Why a replica rejects a request.</summary>
 internal enum ReplicaRejection : byte
 {
     /// <summary>
@@ -28,7 +26,6 @@ internal enum ReplicaRejection : byte
     /// </summary>
     NotYet = 1,
 
-    /// <summary>The table was dropped.</summary>
     TableDropped = 2,
 
     /// <summary>The replica's disk is below its reserve.</summary>
@@ -47,11 +44,8 @@ internal enum ReplicaRejection : byte
 }
 
 /// <summary>A replica's response to a <see cref="ReplicaRequest"/>.</summary>
-/// <param name="Kind">The kind of response.</param>
-/// <param name="Record">The payload.</param>
 internal readonly record struct ReplicaResponse(ReplicaResponseKind Kind, ReadOnlyMemory<byte> Record)
 {
-    /// <summary>Whether the replica performed the request.</summary>
     public bool IsAccepted => Kind != ReplicaResponseKind.Rejected;
 
     /// <summary>How far reads can trust the replica's rows of the table, as of just before it read them.</summary>
@@ -66,17 +60,13 @@ internal readonly record struct ReplicaResponse(ReplicaResponseKind Kind, ReadOn
     /// <summary>The response that the replica has the same as the sender.</summary>
     public static ReplicaResponse Same { get; } = new(ReplicaResponseKind.Same, default);
 
-    /// <summary>Whether this is a rejection for the given reason.</summary>
     public bool IsRejected(ReplicaRejection reason) =>
         Kind == ReplicaResponseKind.Rejected && Record.Span is [var code] && code == (byte)reason;
 
-    /// <summary>Creates a rejection.</summary>
     public static ReplicaResponse Reject(ReplicaRejection reason) =>
         new(ReplicaResponseKind.Rejected, new[] { (byte)reason });
 
-    /// <summary>Creates a response with a record.</summary>
     public static ReplicaResponse WithRecord(ReadOnlyMemory<byte> record) => new(ReplicaResponseKind.Record, record);
 
-    /// <summary>The response that a write is on disk.</summary>
     public static ReplicaResponse Stored { get; } = new(ReplicaResponseKind.Stored, default);
 }

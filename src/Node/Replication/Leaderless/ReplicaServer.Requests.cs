@@ -135,7 +135,6 @@ internal sealed partial class ReplicaServer
         return ReplicaResponse.Stored;
     }
 
-    /// <summary>Lets a replica that may have lost rows count for reads again, at an operator's request.</summary>
     private static async ValueTask<ReplicaResponse> AcceptLossAsync(LocalReplica replica, long table)
     {
         await replica.ChangeTablesAsync(tables =>

@@ -13,9 +13,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// may have been deleted since. So the table's requests are rejected if it has abandoned this disk, or the sender's.
 /// </remarks>
 /// <param name="antiEntropy">Knows which comparisons have finished.</param>
-/// <param name="voteTransition">Prepares for gaining or losing the vote.</param>
 /// <param name="learnerDelivery">Knows whether this node has rows that the voters may lack.</param>
-/// <param name="partitionJobs">Fills and compares partitions.</param>
 /// <param name="wakeMaintenance">Starts the comparisons that are due.</param>
 internal sealed partial class ReplicaServer(
     LeaderlessServices services,
@@ -32,7 +30,6 @@ internal sealed partial class ReplicaServer(
     /// </summary>
     private const long MaxResponseBytes = 2 << 20;
 
-    /// <summary>Serves a frame from another node.</summary>
     public async ValueTask<byte[]> RespondAsync(ReadOnlyMemory<byte> body)
     {
         var (senderState, requests) = ReplicaFrames.DecodeRequests(body);

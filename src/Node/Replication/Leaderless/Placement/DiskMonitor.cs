@@ -4,7 +4,6 @@ using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>A member that can't accept rows now, and why.</summary>
 internal sealed record Obstacle(string Node, string Why);
 
 /// <summary>

@@ -25,7 +25,6 @@ internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
             Encoding.UTF8.GetString(response.Record.Span[ZoneOffset..])
         );
 
-    /// <summary>Writes the response.</summary>
     public ReplicaResponse ToResponse() =>
         ReplicaResponse.WithRecord(
             (byte[])

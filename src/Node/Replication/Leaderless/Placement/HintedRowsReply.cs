@@ -23,7 +23,6 @@ internal readonly struct HintedRowsReply
 
     public bool HasRowsNow => _lastGenerationWithRows == Now;
 
-    /// <summary>Builds the response for this node's replica.</summary>
     public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
         ReplicaResponse.WithRecord(
             BitConverter.GetBytes(

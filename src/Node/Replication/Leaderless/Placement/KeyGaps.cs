@@ -28,7 +28,6 @@ internal sealed class KeyGaps(Func<long, long> writeCountOf)
     /// <summary>Beyond this size the cache is emptied, which only costs later reads some time.</summary>
     private const long MaxBytes = 4 << 20;
 
-    /// <summary>The estimated bytes of memory that a gap needs besides its two keys.</summary>
     private const int OverheadPerGap = 80;
 
     private readonly Lock _gate = new();

@@ -17,9 +17,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </list>
 /// A table is identified by the revision that created it.
 /// </remarks>
-/// <param name="node">This node's name.</param>
 /// <param name="rows">The layouts and settings in this node's Raft log.</param>
-/// <param name="local">Opens this node's replica, whose disk stores layouts too.</param>
 internal sealed partial class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
 {
     /// <summary>The value of <see cref="_lastReadRowsVersion"/> that makes the next call read the log.</summary>
@@ -51,7 +49,6 @@ internal sealed partial class LayoutCache(string node, PlacementRows rows, Local
     /// <summary>Rises after the cache has adopted a layout, or was cleared. It is no layout's version.</summary>
     public long Version => Volatile.Read(ref _changeCount);
 
-    /// <summary>The placement rows in the state machine.</summary>
     public PlacementRows Rows => rows;
 
     /// <summary>This node's disk. Its id (<c>Origin</c>) changes whenever it may have lost rows.</summary>
@@ -142,7 +139,6 @@ internal sealed partial class LayoutCache(string node, PlacementRows rows, Local
         }
     }
 
-    /// <summary>Forgets the layouts of dropped tables.</summary>
     public void Prune(TableRouter tables)
     {
         foreach (var table in _layouts.Keys.Where(tables.IsGone))

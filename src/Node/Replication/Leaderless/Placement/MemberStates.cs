@@ -29,13 +29,11 @@ internal sealed class MemberStates
         );
     }
 
-    /// <summary>The members, with their disks, zones and weights.</summary>
     public List<Candidate> Candidates { get; }
 
     /// <summary>The state of a disk. One that no member has does not respond, and gets no moves.</summary>
     public DiskState Of(Disk disk) => _disks.GetValueOrDefault(disk);
 
-    /// <summary>Whether the settings and all members' states are the same.</summary>
     public bool IsSameAs(MemberStates other) =>
         _settingsRevision == other._settingsRevision
         && Candidates.SequenceEqual(other.Candidates)

@@ -40,7 +40,6 @@ internal sealed class MoveLimits(TimeProvider time)
     private readonly Lock _gate = new();
     private readonly Dictionary<Disk, Limit> _limits = [];
 
-    /// <summary>How many moves of a table may be pending for a disk now.</summary>
     public int Of(Disk disk) =>
         Find(disk) switch
         {

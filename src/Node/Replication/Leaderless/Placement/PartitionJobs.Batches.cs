@@ -142,7 +142,6 @@ internal sealed partial class PartitionJobs
     /// The leader's request. Its <c>Ticket</c> identifies the move, and its <c>SourceMask</c> has a bit for each
     /// source, at that owner's index in the replica set.
     /// </param>
-    /// <param name="ReplicaSet">The partition's current and next owners.</param>
     private sealed record Move(JobRequest Fill, ReplicaSet ReplicaSet)
     {
         /// <summary>The other disks that it must be compared with.</summary>

@@ -37,7 +37,6 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     /// <summary>A failed job is started again at most this often, however fast the other node polls.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The result of a job that has succeeded, without any counts.</summary>
     private static readonly ComparisonResult _emptyResult = new(
         Rows: 0,
         Fetched: 0,
@@ -51,14 +50,12 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
     private readonly SemaphoreSlim _distantPermits = new(MaxDistantJobs);
     private readonly Lock _gate = new();
 
-    /// <summary>The latest job of each kind for each partition.</summary>
     private readonly Dictionary<(ReplicaRequestKind Kind, long Partition), Job> _jobs = [];
 
     /// <summary>The jobs that a stop must wait for, including those that a later one has replaced.</summary>
     private readonly List<Task> _running = [];
 
     /// <summary>Builds the request for a job.</summary>
-    /// <param name="kind"><see cref="ReplicaRequestKind.Fill"/> or <see cref="ReplicaRequestKind.Repair"/>.</param>
     /// <param name="ticket">
     /// Distinguishes the job from earlier ones. For a fill, it is the version of the table's layout (the list of its
     /// partitions' owners) in which the move started. For a repair, it is a random number.
@@ -133,7 +130,6 @@ internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyn
         _stopping.Dispose();
     }
 
-    /// <summary>Encodes what <see cref="ResultOf"/> reads.</summary>
     private static ReplicaResponse ResponseOf(ComparisonResult result) =>
         ReplicaResponse.WithRecord(
             (byte[])

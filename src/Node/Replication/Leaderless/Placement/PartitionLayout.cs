@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>Identifies a member's replica. A member that has lost its replica comes back with another id.</summary>
-/// <param name="Node">The member.</param>
 /// <param name="Id">The random id of its replica, or <see cref="UnknownId"/>.</param>
 internal readonly record struct Disk(string Node, ulong Id)
 {
@@ -20,7 +19,6 @@ internal readonly record struct Disk(string Node, ulong Id)
 /// and also two of A, B and D. When D has fetched the rows, the next layout has only {A, B, D}.
 /// </remarks>
 /// <param name="Version">The version of the table's layout in which this partition's layout last changed.</param>
-/// <param name="Owners">The disks that own it.</param>
 /// <param name="Next">The disks that own it after its move; empty when it is not moving.</param>
 internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners, ImmutableArray<Disk> Next)
 {

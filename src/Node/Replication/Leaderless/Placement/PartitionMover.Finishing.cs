@@ -19,9 +19,7 @@ internal sealed partial class PartitionMover
     /// result, and calls this again while moves remain.
     /// </summary>
     /// <param name="layouts">The layout of each partition, by its number. It is changed in place.</param>
-    /// <param name="members">The current members, with their disks.</param>
     /// <param name="version">The version of the table's next layout.</param>
-    /// <param name="stop">Cancels the requests.</param>
     /// <returns>How many moves have ended.</returns>
     private async Task<int> FinishMovesAsync(
         Table table,

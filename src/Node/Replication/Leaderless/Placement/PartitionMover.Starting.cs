@@ -14,14 +14,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class PartitionMover
 {
     /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
-    /// <param name="committed">The table's committed layout.</param>
     /// <param name="layouts">
     /// The draft of the next layout, by partition number: a copy of the committed one, in which the caller has ended
     /// the finished moves. This method adds the new ones.
     /// </param>
-    /// <param name="members">The members, with their disks, zones and weights.</param>
     /// <param name="version">The version that the table's layout gets with that commit.</param>
-    /// <returns>How many moves it has started.</returns>
     private static int StartMoves(
         Table table,
         TableLayout committed,

@@ -23,9 +23,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The shared services. <c>Layouts</c> caches the newest layouts, and <c>Layouts.Rows</c> reads and writes those in
 /// the Raft log.
 /// </param>
-/// <param name="server">Sends requests to any replica.</param>
-/// <param name="diskMonitor">Polls the members for their disk ids and free space.</param>
-/// <param name="logger">Where the moves are logged.</param>
 internal sealed partial class PartitionMover(
     LeaderlessServices services,
     ReplicaServer server,

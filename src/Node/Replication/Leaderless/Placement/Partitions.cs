@@ -15,13 +15,11 @@ internal static class Partitions
     /// <summary>Whether a table is placed: each row is stored on only some of the members.</summary>
     public static bool IsPlaced(Table table) => CountOf(table) > 0;
 
-    /// <summary>The ids of a table's partitions.</summary>
     public static IEnumerable<long> Of(Table table) =>
         IsPlaced(table)
             ? Enumerable.Range(0, CountOf(table)).Select(number => StorageKeys.Partition(table.Created, number))
             : [table.Created];
 
-    /// <summary>The id of a key's partition.</summary>
     public static long Of(Table table, ReadOnlySpan<byte> key) =>
         IsPlaced(table)
             ? StorageKeys.Partition(table.Created, StorageKeys.NumberOf(key, CountOf(table)))

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and B, and the second from B and C. So B gets one request for both. If B fails or is late, the next
 /// round asks C for the first partition, and D for the second.
 /// </remarks>
-/// <param name="server">Sends requests to any replica.</param>
 /// <param name="range">
 /// The remaining range, as storage keys that start with the table's id instead of a partition's.
 /// </param>

@@ -19,7 +19,6 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     /// <summary>While comparisons run, every this many polls check that all owners still respond.</summary>
     private const int PollsPerOwnerCheck = 40;
 
-    /// <summary>This many pages are counted in one batch of requests.</summary>
     private const int PagesAtOnce = 16;
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);

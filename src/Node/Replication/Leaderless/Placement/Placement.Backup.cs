@@ -75,7 +75,6 @@ internal sealed partial class Placement
 
     private static bool IsHeader(StoredReplicaRow row) => StorageKeys.TableOf(row.StorageKey) == 0;
 
-    /// <summary>Whether a row has only a table's id and no key, which marks the end of that table's rows.</summary>
     private static bool IsEndMarker(StoredReplicaRow row) => row.StorageKey.Length == StorageKeys.PrefixLength;
 
     /// <summary>Writes a row to its owners. A backup stores keys without a partition, so this adds it.</summary>

@@ -6,17 +6,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>The part of consensus that partition placement needs.</summary>
 internal interface IPlacementLog
 {
-    /// <summary>Whether this node is the leader.</summary>
     bool IsLeader { get; }
 
     /// <summary>The cluster's state version: the newest format of log entries that every member can apply.</summary>
     int StateVersion { get; }
 
-    /// <summary>Proposes a transaction on this node.</summary>
     ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
 }
 
-/// <summary>Implements <see cref="IPlacementLog"/> with a node's consensus.</summary>
 internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 {
     public bool IsLeader => consensus.Leadership.Role == Role.Leader;

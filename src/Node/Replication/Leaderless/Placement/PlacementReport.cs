@@ -4,7 +4,6 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>A member's share of a placed table.</summary>
-/// <param name="Member">Its disk, its zone, and its weight: its relative share of the partitions.</param>
 /// <param name="Partitions">How many partitions it owns.</param>
 /// <param name="Incoming">How many it is fetching.</param>
 internal sealed record MemberShare(Candidate Member, int Partitions, int Incoming);
@@ -13,10 +12,7 @@ internal sealed record MemberShare(Candidate Member, int Partitions, int Incomin
 /// What <c>raftctl table placement</c> shows of a table whose partitions are spread over the members: which members own
 /// how many partitions, what is moving, and what is wrong.
 /// </summary>
-/// <param name="Layout">Its layout: which disks own each partition.</param>
-/// <param name="Members">The members' shares.</param>
 /// <param name="Waiting">How many partitions should move and have not started to.</param>
-/// <param name="IsPaused">Whether new moves are paused.</param>
 /// <param name="Warnings">What an operator should know, with the cause.</param>
 internal sealed record PlacementReport(
     Table Table,
@@ -57,9 +53,7 @@ internal sealed record PlacementReport(
     /// Builds a report from the log's state alone, without polling any member. It plans the table as the leader would,
     /// and compares that plan with the layout to find the moves that are still to come.
     /// </summary>
-    /// <param name="table">A placed table.</param>
     /// <param name="settings">The members' disks, zones and weights, and whether moves are paused.</param>
-    /// <param name="nodes">The names of all members.</param>
     /// <param name="epoch">The cluster's epoch, which each recovery raises.</param>
     public static PlacementReport Of(
         Table table,

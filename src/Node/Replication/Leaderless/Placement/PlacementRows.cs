@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// partitions) under its name, and the settings that apply to all placed tables. Each write is conditional on the
 /// revision that was read, so a lagging or deposed leader changes nothing.
 /// </summary>
-/// <param name="store">This node's rows.</param>
 /// <param name="log">Proposes the writes; null on a node that never leads.</param>
 internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 {
@@ -22,7 +21,6 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     /// <summary>The key of the settings' row. Every other key is the name of a placed table.</summary>
     private static readonly byte[] _settingsKey = "$members"u8.ToArray();
 
-    /// <summary>Whether this node is the leader.</summary>
     public bool IsLeader => log?.IsLeader == true;
 
     /// <summary>The cluster's state version; 0 on a node that never leads.</summary>
@@ -34,7 +32,6 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     /// </summary>
     public long Version => store.DefinitionsVersion;
 
-    /// <summary>The operation that writes a table's layout.</summary>
     public static Operation Put(string table, TableLayout layout) =>
         new Operation.Put(SystemTables.Placement, Encoding.UTF8.GetBytes(table), layout.Encode(), Binary);
 
@@ -91,7 +88,6 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         return IsDone(await ProposeAsync(before.Key, before.Revision, put, stop, sameDefinition));
     }
 
-    /// <summary>Removes the layout of a table that was dropped.</summary>
     public Task RemoveAsync(LayoutRow row, CancellationToken stop) =>
         ProposeAsync(row.Key, row.Revision, new Operation.Delete(SystemTables.Placement, row.Key), stop);
 
@@ -161,5 +157,4 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 /// <summary>A table's layout as it is stored in <c>$placement</c>.</summary>
 /// <param name="Key">The table's name.</param>
 /// <param name="Table">The table's id, which is the revision that created it; 0 if the table was dropped.</param>
-/// <param name="Value">The encoded <see cref="TableLayout"/>.</param>
 internal sealed record LayoutRow(byte[] Key, long Revision, long Table, byte[] Value);

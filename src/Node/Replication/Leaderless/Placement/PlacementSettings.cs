@@ -16,10 +16,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="IsLeaving">Whether its weight was set to 0 because it is being removed.</param>
 internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
 {
-    /// <summary>The weight of a member that specifies none.</summary>
     public const int DefaultWeight = 100;
 
-    /// <summary>The greatest weight.</summary>
     public const int MaxWeight = 10_000;
 
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
@@ -31,7 +29,6 @@ internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int?
 /// of <c>$placement</c>.
 /// </summary>
 /// <param name="Members">The members that the leader knows, by name.</param>
-/// <param name="IsPaused">Whether an operator has paused the moves.</param>
 /// <param name="ResumedIn">
 /// The epoch in which an operator last resumed them. Each recovery or restore starts a new epoch.
 /// </param>
@@ -50,10 +47,8 @@ internal sealed record PlacementSettings(
     /// <summary>The revision of their row; 0 when there is none.</summary>
     public long Revision { get; init; }
 
-    /// <summary>A member's settings.</summary>
     public MemberPlacement Of(string node) => Members.GetValueOrDefault(node) ?? new MemberPlacement();
 
-    /// <summary>Returns a copy with new settings for a member.</summary>
     public PlacementSettings With(string node, MemberPlacement placement) =>
         this with
         {
@@ -113,7 +108,6 @@ internal sealed record PlacementSettings(
             json.WriteEndObject();
         });
 
-    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
     public static PlacementSettings Read(ReadOnlyMemory<byte> value, long revision)
     {
         using var json = JsonDocument.Parse(value);

@@ -67,7 +67,6 @@ internal static class PlacementWarnings
         }
     }
 
-    /// <summary>The warning for a member on whose disk no further partition fits.</summary>
     public static string OfFullDisk(string node) =>
         $"the disk of {node} is too small for its share, so it gets no more partitions: lower its weight, "
         + "or give it more space and run 'raftctl placement resume'";

@@ -6,7 +6,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>A member that may own partitions.</summary>
-/// <param name="Disk">Its current disk.</param>
 /// <param name="Zone">Its zone. Members of a zone may fail together, so a row's replicas are spread over zones.</param>
 /// <param name="Weight">Its relative share; with 0 it owns nothing.</param>
 /// <param name="AcceptsPartitions">Whether it can accept more partitions now. One that can't keeps what it has.</param>
@@ -80,7 +79,6 @@ internal sealed class Planner
     /// <summary>How many replicas a row gets: fewer than requested when too few members have a weight.</summary>
     public int Replicas { get; }
 
-    /// <summary>The maximum number of replicas of a row in one zone.</summary>
     public int MaxInZone { get; } = 1;
 
     /// <summary>
@@ -288,7 +286,6 @@ internal sealed class Planner
     /// <summary>A member's partitions per unit of weight.</summary>
     private double Load(int member) => (double)_partitionsOfMember[member].Count / _members[member].Weight;
 
-    /// <summary>The load that a member would have with one more partition.</summary>
     private double LoadWithOneMore(int member) =>
         (double)(_partitionsOfMember[member].Count + 1) / _members[member].Weight;
 }

@@ -33,7 +33,6 @@ internal sealed class StandIns(LeaderlessServices services)
     }
 
     /// <summary>Reads a row from stand-ins and from this node's replica.</summary>
-    /// <param name="storageKey">The row's storage key.</param>
     /// <param name="canContinue">
     /// Whether the request can continue without a record: it is a write, or a read to which an owner has responded. If
     /// so, the wait lasts at most <see cref="_lateAfter"/>. If not, it lasts until one has a record or all respond.
@@ -71,7 +70,6 @@ internal sealed class StandIns(LeaderlessServices services)
     }
 
     /// <summary>Writes a row to stand-ins. This node's disk is the last resort.</summary>
-    /// <param name="write">The row.</param>
     /// <param name="targetCount">How many stand-ins get it: one for each unreachable owner.</param>
     /// <param name="requiredCount">
     /// How many the request waits for: as many as its quorum lacks. With 0 or less, it waits for none.

@@ -55,7 +55,6 @@ internal static class ConcurrentVersions
     /// <summary>When a version expires, in microseconds since 1970; the maximum for never.</summary>
     private static long ExpiryOf(RowVersion version) => RowView.Of(version).Expires ?? long.MaxValue;
 
-    /// <summary>Returns <paramref name="version"/>, with the other's expiry if that is later.</summary>
     private static RowVersion WithLaterExpiry(RowVersion version, RowVersion other)
     {
         if (ExpiryOf(other) <= ExpiryOf(version))

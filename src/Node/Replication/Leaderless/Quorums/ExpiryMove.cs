@@ -10,9 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal static class ExpiryMove
 {
     /// <summary>Builds the row's new record.</summary>
-    /// <param name="rule">The table's conflict rule.</param>
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
-    /// <param name="clock">Assigns timestamps.</param>
     /// <param name="now">The time at which the row was found live, in microseconds since 1970.</param>
     public static byte[] BuildRecord(ConflictRule rule, RowVersions row, long ttlMs, ReplicaClock clock, long now)
     {

@@ -27,10 +27,8 @@ internal sealed partial class LeaderlessRows
     /// not find it at time 9. The other replicas would drop that version, although no client has read it. So even a
     /// node that is no replica of the row stores its own writes.
     /// </remarks>
-    /// <param name="storageKey">The row's storage key.</param>
     /// <param name="records">What the read phase's quorum returned.</param>
     /// <param name="readRow">The decoded row that was read.</param>
-    /// <param name="options">Its quorum options.</param>
     /// <returns>The new version and record, or the reason why the write is rejected.</returns>
     private async ValueTask<StampedWrite> AddVersionAsync(
         LocalReplica replica,

@@ -94,7 +94,6 @@ internal sealed partial class LeaderlessRows
         return CountInMetrics(OutcomeOfExpiryChange(record, now, written));
     }
 
-    /// <summary>Builds the response, which shows the newest live version of the record that was written.</summary>
     private static RowOutcome OutcomeOfExpiryChange(byte[] record, long now, in WritePhaseResult written)
     {
         var newestLive = RowView.Live(ReplicaRecord.Read(record), now)[0];
@@ -110,7 +109,6 @@ internal sealed partial class LeaderlessRows
         };
     }
 
-    /// <summary>Whether the row may have been written or deleted since a request's first attempt.</summary>
     private bool MayBeWrittenSinceFirstAttempt(RetryInfo retry, RowVersions row, QuorumRecords records) =>
         retry.MayBeOvertaken(row, records.MergedRecord.Span, services.Clock, services.Gossip.State.TimestampFloor);
 }

@@ -249,7 +249,6 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>The result of the write phase.</summary>
     /// <param name="Unconfirmed">The error if too few replicas have stored the record; otherwise null.</param>
-    /// <param name="Replicas">How many have stored it.</param>
     /// <param name="HadFullQuorums">False if a sloppy request made do with fewer replicas in either phase.</param>
     private readonly record struct WritePhaseResult(
         RowOutcome? Unconfirmed,

@@ -18,8 +18,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// reject a request), <c>.Phases.cs</c> (the calls to the replicas) and <c>.Concurrent.cs</c> (adding a version next to
 /// concurrent ones).
 /// </remarks>
-/// <param name="services">The shared services, such as the local replica, the clock and the metrics.</param>
-/// <param name="quorums">Sends one phase's requests to the replicas, and counts their responses.</param>
 /// <param name="voteTransition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
 internal sealed partial class LeaderlessRows(
     LeaderlessServices services,
@@ -27,7 +25,6 @@ internal sealed partial class LeaderlessRows(
     VoteTransition voteTransition
 )
 {
-    /// <summary>The maximum number of concurrent versions that writes may give a row.</summary>
     public const int MaxVersions = 32;
 
     /// <summary>Tells the replicas of a retried write, so that they reject its earlier attempts.</summary>
@@ -71,7 +68,6 @@ internal sealed partial class LeaderlessRows(
         );
     }
 
-    /// <summary>Counts a request's outcome in the metrics, and returns it.</summary>
     private RowOutcome CountInMetrics(RowOutcome outcome) => services.Metrics.CountOutcome(outcome);
 
     /// <summary>

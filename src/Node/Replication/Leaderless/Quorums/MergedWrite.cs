@@ -23,7 +23,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="stamp">The write's stamp: its time and its writer's id.</param>
 internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, Stamp stamp)
 {
-    /// <summary>Builds the row's new record, or a rejection.</summary>
     public StampedWrite Build()
     {
         // What has expired counts as deleted. Merged is null if no replica has the row.

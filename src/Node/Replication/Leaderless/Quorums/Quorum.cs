@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// the current and the next owners. Sets of replicas are bit masks, with one bit for each node of the replica set.
 /// <c>ReplicaSet.Current</c> is the mask of the current owners, and <c>ReplicaSet.Next</c> that of the next ones.
 /// </summary>
-/// <param name="ReplicaSet">The partition's replica set.</param>
 /// <param name="Needed">How many of the current owners must respond.</param>
 /// <param name="NeededNext">How many of the next owners must respond; 0 unless the partition moves.</param>
 /// <param name="IsSloppy">Whether the request makes do with one replica when the others seem down.</param>
@@ -61,7 +60,6 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
         return Math.Max(0, Math.Min(currentOwners, Needed - missingNextOwners));
     }
 
-    /// <summary>Whether the given replicas form the quorum.</summary>
     public bool IsReachedBy(ulong mask) => Count(mask) >= Needed;
 
     /// <summary>Whether this many responses are the quorum, or at least the one that a sloppy request needs.</summary>

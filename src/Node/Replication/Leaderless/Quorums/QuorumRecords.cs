@@ -14,8 +14,6 @@ internal sealed class QuorumRecords
     private readonly ulong _respondedMask;
 
     /// <summary>Merges the records.</summary>
-    /// <param name="quorum">The quorum that was required.</param>
-    /// <param name="readAt">See <see cref="ReadAt"/>.</param>
     /// <param name="records">
     /// The records by replica index: empty for a replica that lacks the row, and null for one that has not responded.
     /// </param>
@@ -36,7 +34,6 @@ internal sealed class QuorumRecords
         _respondedMask = responded;
     }
 
-    /// <summary>The quorum that was required.</summary>
     public Quorum Quorum { get; }
 
     /// <summary>The state from before the first request was sent.</summary>

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Only a write with w=1 has a required replica: the local one. Otherwise a faster replica could acknowledge the write,
 /// and a following read with r=1 on this node would miss it.
 /// </remarks>
-/// <param name="quorum">The quorum that is required.</param>
 /// <param name="requiredReplica">
 /// The index of a replica that is waited for even when enough others have responded, or <see cref="NoReplica"/>.
 /// </param>
@@ -20,7 +19,6 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
         IReplicaWaiter
 {
-    /// <summary>The index that names no replica.</summary>
     public const int NoReplica = -1;
 
     // Each mask has one bit for each replica, by its index: a cluster has at most 64 members. A replica has finished
@@ -29,13 +27,11 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     private ulong _down;
     private ulong _succeeded;
 
-    /// <summary>The replicas that have succeeded.</summary>
     public ulong Succeeded => Volatile.Read(ref _succeeded);
 
     /// <summary>The replicas that have failed, or that seem down to a sloppy request.</summary>
     public ulong Unreachable => (Volatile.Read(ref _finished) | Volatile.Read(ref _down)) & ~Succeeded;
 
-    /// <summary>The quorum that is required.</summary>
     protected Quorum Quorum => quorum;
 
     /// <summary>The replica's <c>ReplicaQueue</c> calls this once, on any thread; null if no response comes.</summary>

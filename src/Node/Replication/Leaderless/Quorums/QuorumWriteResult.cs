@@ -4,7 +4,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The result of writing a row's record to its replicas (owners). A sloppy write makes do with fewer than its quorum if
 /// the others are unreachable, and may have other members (stand-ins) store the record for them.
 /// </summary>
-/// <param name="Quorum">The quorum that was required.</param>
 /// <param name="Acknowledged">How many owners have stored it.</param>
 /// <param name="IsReached">Whether those owners are the full quorum.</param>
 /// <param name="StandIns">How many stand-ins have stored it.</param>

@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class Quorums
 {
     /// <summary>Sends a record to all replicas, and waits until enough have stored it.</summary>
-    /// <param name="write">The record to merge.</param>
     /// <param name="options">How many must have it on their disks.</param>
     /// <param name="read">
     /// Null for a client's write. For a read repair, it is what the read has found. The replicas that already have the

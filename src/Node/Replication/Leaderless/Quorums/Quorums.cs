@@ -16,9 +16,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     private readonly StandIns _standIns = new(services);
 
     /// <summary>Reads a row from a quorum.</summary>
-    /// <param name="storageKey">The row's storage key.</param>
     /// <param name="options">How many replicas must respond.</param>
-    /// <param name="isWrite">Whether this is the read phase of a write.</param>
     /// <param name="reservation">
     /// The memory for the records. If a record does not fit, the read ends early with <c>IsTooSmall</c> set, and the
     /// caller must reserve more and read again.

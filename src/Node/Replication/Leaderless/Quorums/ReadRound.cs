@@ -7,9 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// once one of those fails or is late. The base class counts the responses (<c>Count</c>), and completes <c>Task</c>
 /// when the quorum is reached or no response is left to wait for. The caller then calls <see cref="TakeRecords"/>.
 /// </summary>
-/// <param name="quorum">The quorum that is required.</param>
-/// <param name="peers">The connections to the replicas.</param>
-/// <param name="request">The read.</param>
 /// <param name="localRecord">
 /// The local record, whose hash the request carries. A replica with the same record does not send it.
 /// </param>

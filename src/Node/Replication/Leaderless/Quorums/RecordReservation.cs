@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// 5 MiB, the reservation must grow to 15 MiB. A request calls <c>AcquireAsync</c>, then <c>TryCover</c> for the
 /// records that arrive, on any thread, and starts over if <c>IsTooSmall</c> is true at the end of its read.
 /// </remarks>
-/// <param name="pool">The budget.</param>
-/// <param name="rule">The table's conflict rule.</param>
 /// <param name="length">The length of the records, as far as this node knows.</param>
 internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, long length) : IDisposable
 {

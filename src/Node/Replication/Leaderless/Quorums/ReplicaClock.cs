@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// later than the versions that the write replaces.
 /// </summary>
 /// <param name="time">The cluster's clock, which ignores a jump of only this machine's clock.</param>
-/// <param name="skew">How far clocks may differ.</param>
 internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
 {
     /// <summary>Tells <see cref="IsCertainlyExpired"/> that another node has stamped a version.</summary>

@@ -78,7 +78,6 @@ internal sealed partial class ReplicaQueue
     /// </summary>
     private readonly Reservation _memory;
 
-    /// <summary>The frames that await their response.</summary>
     private readonly List<List<Pending>> _inFlight = [];
     private long _bytesInFlight;
     private long _sentAt;
@@ -94,7 +93,6 @@ internal sealed partial class ReplicaQueue
     /// <summary>The timestamp at which the last attempt failed; 0 if it succeeded.</summary>
     private long _failedAt;
 
-    /// <summary>Creates the queue to a node.</summary>
     public ReplicaQueue(
         string node,
         PeerChannel channel,
@@ -134,7 +132,6 @@ internal sealed partial class ReplicaQueue
     public TimeSpan RoundTrip => _nodes.LinkTo(_node)?.PacingOf(_channel) ?? TimeSpan.Zero;
 
     /// <summary>Queues a request.</summary>
-    /// <param name="waiter">Receives the response.</param>
     /// <param name="replicaIndex">The index by which the waiter knows this replica.</param>
     /// <param name="isUrgent">
     /// Whether a caller is waiting for this response. Otherwise the request may be delayed.
@@ -191,7 +188,6 @@ internal sealed partial class ReplicaQueue
         _waiting.Enqueue(pending);
     }
 
-    /// <summary>Sends the requests whose delay has ended.</summary>
     private void OnSendTimer()
     {
         List<Pending>? batch;

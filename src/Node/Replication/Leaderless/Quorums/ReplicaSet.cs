@@ -39,23 +39,18 @@ internal sealed record ReplicaSet(
     /// </summary>
     public bool IsPlaced => !Disks.IsDefault;
 
-    /// <summary>Whether this node is one of <see cref="Nodes"/>.</summary>
     public bool IncludesThisNode => LocalIndex >= 0;
 
-    /// <summary>Whether the partition is moving to other owners.</summary>
     public bool IsMoving => Next != 0;
 
-    /// <summary>How many replicas a row has now.</summary>
     public int Replicas => BitOperations.PopCount(Current);
 
-    /// <summary>The size of a majority of them.</summary>
     public int Majority => (Replicas / 2) + 1;
 
     /// <summary>The replica set of a table that all voters store.</summary>
     public static ReplicaSet Of(ReplicaNodes members) =>
         new(members.Configuration, members.Nodes, members.LocalIndex, MaskOfFirst(members.Nodes.Length));
 
-    /// <summary>The mask of the first <paramref name="count"/> nodes.</summary>
     public static ulong MaskOfFirst(int count) => count == 0 ? 0 : ulong.MaxValue >> (64 - count);
 
     /// <summary>

@@ -11,12 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal delegate ReadOnlyMemory<byte> RecordChange(ReadOnlyMemory<byte> stored);
 
 /// <summary>A change of one row in this node's replica.</summary>
-/// <param name="StorageKey">The row's storage key.</param>
 /// <param name="Change">Computes its new record.</param>
 internal readonly record struct ReplicaWrite(byte[] StorageKey, RecordChange Change);
 
 /// <summary>A batch of changes for the replica's writer, with one completion.</summary>
-/// <param name="Writes">The changes of rows.</param>
 /// <param name="OnCompleted">
 /// Called on the writer's thread with whether they are on disk, which is false if the node is stopping.
 /// </param>

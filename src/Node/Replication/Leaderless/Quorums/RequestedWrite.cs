@@ -19,7 +19,6 @@ internal enum StepKind
 }
 
 /// <summary>A step: a change of some columns of a row in such a table, in place of a put of the complete row.</summary>
-/// <param name="Kind">What it does.</param>
 /// <param name="Column">To which column; empty for a patch.</param>
 /// <param name="Json">The patch, the amount or the element.</param>
 internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMemory<byte> Json);
@@ -84,7 +83,6 @@ internal sealed record RequestedWrite
     /// </summary>
     public bool MayUseBranches { get; init; }
 
-    /// <summary>Whether it removes the row.</summary>
     public bool IsDelete => Value is null && Steps is null;
 
     /// <summary>

@@ -36,7 +36,6 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     private bool CanAllMembersOrderAttempts => Writable.At(services.Layouts.Rows.StateVersion).AnnouncedRetries;
 
     /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
-    /// <param name="storageKey">The row's storage key.</param>
     /// <param name="retry">What the client reports about earlier attempts.</param>
     /// <param name="options">The write's options, with the table's defaults applied.</param>
     /// <param name="arrivedAt">The timestamp at which the retry reached this node.</param>

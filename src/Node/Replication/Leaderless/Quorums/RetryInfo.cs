@@ -4,10 +4,8 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>Whether a write had earlier attempts.</summary>
 internal enum RetryKind
 {
-    /// <summary>This is the first attempt.</summary>
     First,
 
     /// <summary>
@@ -28,7 +26,6 @@ internal enum RetryKind
 /// For example, a client puts x=1, and the response is lost. Another client then puts x=2. A blind retry of the first
 /// put would bring x=1 back. So the retry is rejected if the row may have been written since the first attempt.
 /// </remarks>
-/// <param name="Kind">Whether the write had earlier attempts.</param>
 internal sealed record RetryInfo(RetryKind Kind)
 {
     /// <summary>A higher age counts as this one (a year), so that computing with it can't overflow.</summary>
@@ -55,7 +52,6 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// </summary>
     public IReadOnlyList<long> StatesBefore { get; init; } = [];
 
-    /// <summary>Whether <see cref="StatesBefore"/> comes from a majority of the replicas.</summary>
     public bool AreStatesFromMajority { get; init; }
 
     /// <summary>Whether an earlier attempt may have been applied.</summary>

@@ -16,10 +16,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </param>
 internal readonly record struct RowOptions(int? W = null, int? R = null, bool? Sloppy = null, int? N = null)
 {
-    /// <summary>The value that means all replicas, however many there are.</summary>
     public const int All = LeaderlessSettings.All;
 
-    /// <summary>The value that means more than half of them.</summary>
     public const int Majority = -2;
 
     /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
@@ -45,7 +43,6 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         return W > replicas || R > replicas ? new RowOutcome.QuorumTooLarge(W > replicas ? "w" : "r", replicas) : null;
     }
 
-    /// <summary>Returns a copy with the table's defaults filled in.</summary>
     public RowOptions WithDefaultsOf(Table table)
     {
         var settings = table.Definition.Leaderless!;

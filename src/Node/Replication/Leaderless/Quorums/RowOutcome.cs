@@ -2,7 +2,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>How many replicas have stored a write.</summary>
 /// <param name="Acknowledged">How many have stored it.</param>
-/// <param name="Total">How many there are.</param>
 internal readonly record struct ReplicaCount(int Acknowledged, int Total)
 {
     /// <summary>How many of those are stand-ins: members that keep the write for an unreachable replica.</summary>
@@ -67,15 +66,10 @@ internal abstract record RowOutcome
         : RowOutcome;
 
     /// <summary>Too few replicas are reachable. Nothing was done.</summary>
-    /// <param name="Responded">How many responded.</param>
-    /// <param name="Needed">How many are needed.</param>
-    /// <param name="Total">How many there are.</param>
     public sealed record TooFewReplicas(int Responded, int Needed, int Total) : RowOutcome;
 
     /// <summary>The write is on too few disks so far. It may reach the others later, or never.</summary>
     /// <param name="Acknowledged">How many have stored it.</param>
-    /// <param name="Needed">How many are needed.</param>
-    /// <param name="Total">How many there are.</param>
     public sealed record Unconfirmed(int Acknowledged, int Needed, int Total) : RowOutcome;
 
     /// <summary>The row has several versions, and the write does not say which it replaces. Nothing was done.</summary>
@@ -83,7 +77,6 @@ internal abstract record RowOutcome
     public sealed record ConflictOpen(int Open) : RowOutcome;
 
     /// <summary>The row has the maximum number of versions. Nothing was done.</summary>
-    /// <param name="Max">That maximum.</param>
     public sealed record TooManyVersions(int Max) : RowOutcome;
 
     /// <summary>The context does not belong to this row. Nothing was done.</summary>
@@ -145,7 +138,6 @@ internal abstract record RowOutcome
     /// <summary>
     /// The row has the maximum number of origins (writer ids), and this node would add one. Nothing was done.
     /// </summary>
-    /// <param name="Max">That maximum.</param>
     public sealed record TooManyWriters(int Max) : RowOutcome;
 
     /// <summary>A restore has left the table's rows out, and they are not loaded yet. Nothing was done.</summary>

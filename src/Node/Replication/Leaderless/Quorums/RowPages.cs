@@ -36,10 +36,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Reads a page.</summary>
-    /// <param name="keys">The remaining key range.</param>
-    /// <param name="descending">Whether to start at the end.</param>
     /// <param name="options">How many replicas must respond.</param>
-    /// <returns>The page, or the error.</returns>
     public async ValueTask<(RowPage? Page, RowOutcome? Refusal)> ReadAsync(
         Table table,
         KeyRange keys,

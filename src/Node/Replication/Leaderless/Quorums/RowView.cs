@@ -30,7 +30,6 @@ internal sealed record RowView(
     /// <summary>How many other concurrent versions the row has; set only on the version that reads return.</summary>
     public int Conflicts { get; init; }
 
-    /// <summary>Decodes a version that is no delete.</summary>
     public static RowView Of(RowVersion version)
     {
         var value = ReplicaValue.Read(version.Content);

@@ -7,8 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// its stamp (time and writer), and the row's record to send to the replicas. Or else a rejection.
 /// </summary>
 /// <param name="Rejection">Why the write is rejected; null if it is not.</param>
-/// <param name="Version">The version that it adds.</param>
-/// <param name="Record">The row's new record.</param>
 /// <param name="SoleVersionContext">
 /// The context with which a later write replaces this version; null if the row has other live versions too.
 /// </param>

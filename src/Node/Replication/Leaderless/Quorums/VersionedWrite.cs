@@ -24,9 +24,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// have that tombstone.
 /// </para>
 /// </remarks>
-/// <param name="Table">Its table's definition.</param>
-/// <param name="Request">The client's write.</param>
-/// <param name="Clock">Assigns timestamps.</param>
 /// <param name="MaxItems">
 /// The maximum number of set elements and map members that it may give a row with merged columns.
 /// </param>
@@ -88,7 +85,6 @@ internal readonly record struct VersionedWrite(
     /// Example: a browser puts x=1, and the response is lost. Another client puts x=2. The browser resends its put,
     /// which finds the row changed. Applying it would bring x=1 back.
     /// </remarks>
-    /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
     {

@@ -19,9 +19,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// rows to a file when the node learns of the drop.</item>
 /// </list>
 /// </remarks>
-/// <param name="quorum">The quorum that is required.</param>
-/// <param name="write">The request that the replicas get.</param>
-/// <param name="handOff">Stores and delivers the hints.</param>
 /// <param name="isNewWrite">False for a read repair, which is neither timed nor tracked as an isolated write.</param>
 internal sealed class WriteRound(
     Quorum quorum,

@@ -41,7 +41,6 @@ internal sealed class AbandonedRows(
     public IEnumerable<AcceptedLoss> Pending =>
         gossip.State.Losses.Where(loss => loss.Node == options.Node && !HandledLossIds.Contains(loss.Id));
 
-    /// <summary>Whether any table is blocked on this node.</summary>
     public bool BlocksAny => !gossip.State.Losses.IsEmpty && Pending.Any(IsOfThisDisk);
 
     /// <summary>The ids of the losses that this folder has handled, from its metadata.</summary>
@@ -92,7 +91,6 @@ internal sealed class AbandonedRows(
     /// this while a loss is pending. Only one call may run at a time.
     /// </summary>
     /// <param name="onEmptied">Called for a table whose rows were removed, before it is served again.</param>
-    /// <param name="stop">Cancels the work.</param>
     public async Task HandlePendingAsync(Action<long> onEmptied, CancellationToken stop)
     {
         foreach (var loss in Pending.ToList())

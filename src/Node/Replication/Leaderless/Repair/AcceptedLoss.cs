@@ -18,7 +18,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Layout">The version of the first layout without the disk; 0 for a table that all voters store.</param>
 internal readonly record struct AcceptedLoss(long Id, long Table, string Node, ulong Successor, long Layout)
 {
-    /// <summary>Creates the record of a loss, with a new random id.</summary>
     public static AcceptedLoss Of(
         ReplicaEnvironment machine,
         long table,

@@ -31,7 +31,6 @@ internal sealed partial class AntiEntropy
     /// <summary>Counts the calls of <see cref="InvalidateSchedule"/>. It is an input of every idle period.</summary>
     private long _invalidations;
 
-    /// <summary>Makes all comparisons with a node due again, as when it has missed writes.</summary>
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
     /// <summary>Tells <c>ReplicaMaintenance</c> whether to start <see cref="CompareDueAsync"/>, cheaply.</summary>
@@ -43,7 +42,6 @@ internal sealed partial class AntiEntropy
     /// Whether the tables that all voters store are compared too. A learner has only placed tables to compare, unless
     /// it is about to get a vote.
     /// </param>
-    /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
         var inputs = InputsOf(node, includeVoterTables);
@@ -120,7 +118,6 @@ internal sealed partial class AntiEntropy
         return idle.Length;
     }
 
-    /// <summary>The period until the first of a table's partitions is due, at most the periodic interval.</summary>
     private IdlePeriod IdleUntilFirstDue(string node, Table table, TableInputs inputs)
     {
         var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
@@ -134,7 +131,6 @@ internal sealed partial class AntiEntropy
         return idle;
     }
 
-    /// <summary>Lists the partitions of a table that must be compared with a node now.</summary>
     private async Task<List<long>> FindDueAsync(string node, Table table, CancellationToken stop)
     {
         var due = new List<long>();
@@ -266,7 +262,6 @@ internal sealed partial class AntiEntropy
     /// <summary>A time in which no comparison is due.</summary>
     /// <param name="Inputs">The node's or the table's inputs. The period ends early if they change.</param>
     /// <param name="Since">The timestamp of its start.</param>
-    /// <param name="Length">How long it lasts.</param>
     private sealed record IdlePeriod(object Inputs, long Since, TimeSpan Length)
     {
         public IdlePeriod AtMost(TimeSpan length) => length < Length ? this with { Length = length } : this;

@@ -21,7 +21,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
-    /// <summary>The finished comparisons of each table with each node.</summary>
     private readonly ConcurrentDictionary<(string Node, long Table), TableComparisons> _comparisons = new();
 
     /// <summary>For each node that was never compared, the timestamp of the first <see cref="AgeOf"/>.</summary>
@@ -46,7 +45,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     public bool SharesPartitionsWith(string node) =>
         services.Tables.Placed.SelectMany(Partitions.Of).Any(partition => IsComparable(node, partition));
 
-    /// <summary>Compares a partition with a node now and at full speed, and records it if it finishes.</summary>
     public async Task<ComparisonResult> CompareNowAsync(string node, long partition, CancellationToken stop)
     {
         var result = await CompareAsync(node, partition, rateLimit: null, stop);
@@ -67,7 +65,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         InvalidateSchedule();
     }
 
-    /// <summary>Discards the state of dropped tables and former members.</summary>
     public void Prune()
     {
         foreach (var pair in _comparisons.Keys)
@@ -81,7 +78,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         }
     }
 
-    /// <summary>Compares a partition with a node, and records the comparison if it finishes.</summary>
     private async Task<ComparisonResult> CompareAsync(
         string node,
         long partition,
@@ -167,7 +163,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     private TableComparisons ComparisonsOf(string node, long table) =>
         _comparisons.GetOrAdd((node, table), static _ => new TableComparisons());
 
-    /// <summary>The last finished comparison of a partition with a node; null for none.</summary>
     private FinishedComparison? LastComparison(string node, long partition) =>
         _comparisons.GetValueOrDefault((node, StorageKeys.TableOf(partition)))?.Finished.GetValueOrDefault(partition);
 
@@ -205,7 +200,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         return !replicaSet.Nodes.Contains(node) || isPlacedOnlyElsewhere;
     }
 
-    /// <summary>The comparisons of one table with one node.</summary>
     private sealed class TableComparisons
     {
         /// <summary>The last finished comparison of each partition.</summary>
@@ -216,8 +210,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     /// <summary>What a comparison notes before it starts, so that it can be recorded when it finishes.</summary>
-    /// <param name="Node">The other node.</param>
-    /// <param name="Table">The table's id.</param>
     /// <param name="Comparisons">
     /// Where it will be recorded. If <see cref="DiscardComparisons"/> discards this object meanwhile, it does not
     /// count.
@@ -239,14 +231,11 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>
     /// A finished comparison. It counts only as long as the replica set and this node's disk stay the same.
     /// </summary>
-    /// <param name="StartedAt">The timestamp of its start.</param>
-    /// <param name="EndedAt">The timestamp of its end.</param>
     /// <param name="ReplicaSetVersion">
     /// The <see cref="ReplicaSet.Version"/> at its start: a number that rises when the partition's owners change. For a
     /// table that all voters store, it rises when the members change.
     /// </param>
     /// <param name="Disk">The id of this node's disk at its start.</param>
-    /// <param name="Result">What it found.</param>
     private sealed record FinishedComparison(
         long StartedAt,
         long EndedAt,

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// soon as it responds again. Each such replica has its own task. A hint is only a key in memory: the delivery reads
 /// the row's current record from the local replica.
 /// </summary>
-/// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="onOverflow">
 /// Called for a node whose hints have exceeded their memory limit or were lost. A comparison of the two replicas
 /// (anti-entropy) must then find the rows that it lacks.
@@ -23,7 +22,6 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, (Hints Hints, Task Running)> _deliveries = new(StringComparer.Ordinal);
 
-    /// <summary>The number of pending hints for each node.</summary>
     public IReadOnlyDictionary<string, int> Waiting
     {
         get

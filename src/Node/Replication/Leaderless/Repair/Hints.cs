@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// row that is written a thousand times is one hint. It is only in memory: a comparison repairs what a crash loses, or
 /// what does not fit. Thread-safe.
 /// </summary>
-/// <param name="maxBytes">The memory limit.</param>
 internal sealed class Hints(long maxBytes = 16 << 20)
 {
     /// <summary>The approximate memory of a hint, apart from its key.</summary>
@@ -21,7 +20,6 @@ internal sealed class Hints(long maxBytes = 16 << 20)
     // How many hints Take has removed for the delivery that is running. Only one runs at a time.
     private int _inFlight;
 
-    /// <summary>The number of hints, including those in flight.</summary>
     public int Count
     {
         get

@@ -37,7 +37,6 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
             members.Nodes.Count(node => IsDone(members, node, table.Created)) < members.Majority
         );
 
-    /// <summary>Runs the due deliveries to a voter, until one fails.</summary>
     public async Task RunDueAsync(string node, CancellationToken stop)
     {
         // If nothing has changed since all deliveries were finished, the tables need not be checked again.
@@ -69,7 +68,6 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
         _finishedWith[node] = inputs;
     }
 
-    /// <summary>Forgets the deliveries of dropped tables.</summary>
     public void Prune()
     {
         foreach (var gone in _deliveredInConfiguration.Keys.Where(done => services.Tables.IsGone(done.Table)))

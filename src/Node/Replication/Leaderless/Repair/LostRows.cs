@@ -32,7 +32,6 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
 
     /// <summary>Writes the live rows to a new file, and logs that. If there are none, no file is left.</summary>
     /// <param name="table">The table's id: the revision that created it.</param>
-    /// <param name="ranges">The key ranges to save.</param>
     /// <param name="reason">Why they are saved, for the log message.</param>
     /// <param name="since">
     /// Rows that were last written before this time, in microseconds since 1970, are left out.

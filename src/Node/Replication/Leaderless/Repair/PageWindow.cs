@@ -8,14 +8,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// rises by one for each page that ends in time, and falls by one for each that has queued for the link or a disk. So
 /// the pages' memory follows what the link carries, whatever the size of the rows. Thread-safe.
 /// </summary>
-/// <param name="roundTrip">Returns the duration of the quickest recent call to the node.</param>
 /// <param name="time">Measures the pages.</param>
 internal sealed class PageWindow(Func<TimeSpan> roundTrip, TimeProvider time)
 {
     /// <summary>The initial and least width.</summary>
     public const int MinPages = 4;
 
-    /// <summary>The greatest width.</summary>
     public const int MaxPages = 48;
 
     /// <summary>A page that takes this many round trips counts as having queued.</summary>

@@ -17,12 +17,10 @@ internal sealed partial class ReplicaAdmin
 {
     /// <summary>Finds rows with several versions in the responding replicas, in key order.</summary>
     /// <param name="start">The first key; empty to start at the beginning.</param>
-    /// <param name="maxRows">The maximum number of rows.</param>
     /// <param name="maxBytes">
     /// Once the values have this many bytes, the list ends with the key of the next conflict, without its versions. The
     /// client continues from that key.
     /// </param>
-    /// <param name="stop">Cancels the search.</param>
     /// <returns>Each row's key, its live versions, and the context with which a write replaces them.</returns>
     public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<RowView> Versions, string Context)>> FindConflictsAsync(
         Table table,

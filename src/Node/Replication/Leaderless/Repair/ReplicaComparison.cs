@@ -23,8 +23,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// while its copy is in transit is then rejected for its old generation, and does not come back.
 /// </para>
 /// </remarks>
-/// <param name="services">This node's replica, and the connections to the others.</param>
-/// <param name="node">The other node.</param>
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
 internal sealed partial class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
@@ -121,7 +119,6 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
     /// The caller's queue, which has no lock, so this method adds to it only before the first await.
     /// </param>
     /// <param name="beganAt">The result of <see cref="PageWindow.BeginAsync"/>.</param>
-    /// <param name="stop">Cancels the comparison.</param>
     /// <returns>Null if the comparison has to stop.</returns>
     private async Task<ComparedPage?> ComparePageAsync(
         LocalReplica replica,
@@ -196,7 +193,6 @@ internal sealed partial class ReplicaComparison(LeaderlessServices services, str
     /// <param name="partitions">
     /// The partitions in ascending order, each with the <see cref="ReplicaSet.Version"/> that it must still have.
     /// </param>
-    /// <param name="stop">Cancels the comparison.</param>
     /// <returns>
     /// How many of the first partitions are finished, and their common result. The count is 0 if the first is too
     /// large, or the comparison has to stop.

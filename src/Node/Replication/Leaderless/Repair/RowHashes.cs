@@ -4,7 +4,6 @@ using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>A row's storage key and the hash of its record.</summary>
 internal readonly record struct RowHash(byte[] StorageKey, ulong Hash);
 
 /// <summary>
@@ -15,7 +14,6 @@ internal static class RowHashes
 {
     /// <summary>Writes the hashes of rows.</summary>
     /// <param name="rows">The rows, ordered by key.</param>
-    /// <param name="isComplete">Whether they cover the complete range that was requested.</param>
     public static byte[] Write(IReadOnlyList<StoredReplicaRow> rows, bool isComplete)
     {
         var bytes = new byte[sizeof(byte) + rows.Sum(row => sizeof(ushort) + row.StorageKey.Length + sizeof(ulong))];

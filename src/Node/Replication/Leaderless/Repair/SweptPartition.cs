@@ -10,9 +10,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// tombstone. A placed table has many partitions, each stored by some members (its owners). Any other table is one
 /// partition, which all voters store.
 /// </summary>
-/// <param name="Members">The members at the start of the pass.</param>
-/// <param name="Partition">The partition's id.</param>
-/// <param name="ReplicaSet">The nodes that store it.</param>
 /// <param name="RejectsRequests">
 /// Whether its table rejects requests on this node, as it does until a restore has loaded its rows.
 /// </param>

@@ -323,7 +323,6 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         new(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), Record: default);
 
     /// <summary>The state of one pass over all tables.</summary>
-    /// <param name="Members">The members at its start.</param>
     /// <param name="SlowestClock">
     /// The time by which rows count as expired, so that one fast clock expires none early. It is null if no majority
     /// has responded, and the pass then only counts tombstones.

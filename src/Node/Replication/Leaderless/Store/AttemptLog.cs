@@ -58,7 +58,6 @@ internal sealed class AttemptLog(TimeProvider time)
     private Dictionary<ulong, long> _reads = [];
     private Dictionary<ulong, long> _olderReads = [];
 
-    /// <summary>The timestamp at which <see cref="_reads"/> was started.</summary>
     private long _readsSince = time.GetTimestamp();
 
     /// <summary>

@@ -53,13 +53,11 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     // _keys.Count, for reading without the lock.
     private volatile int _count;
 
-    /// <summary>How many rows are indexed.</summary>
     public int Count => _count;
 
     /// <summary>Rises when partitions that did not fit into the index must be scanned again.</summary>
     public long OverflowResets => Volatile.Read(ref _overflowResets);
 
-    /// <summary>How often a row of a table has acquired several versions.</summary>
     public long ConflictsFoundIn(long table)
     {
         lock (_gate)
@@ -68,7 +66,6 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
-    /// <summary>Whether a partition was scanned completely.</summary>
     public bool IsScanned(long partition)
     {
         lock (_gate)
@@ -102,7 +99,6 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
-    /// <summary>Scans a table's partitions to fill the index, unless that was done.</summary>
     public void FillTable(LocalReplica replica, Table table, CancellationToken stop)
     {
         lock (_gate)
@@ -188,7 +184,6 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         return [.. found.Take(maxRows)];
     }
 
-    /// <summary>Removes a dropped table.</summary>
     public void Drop(long table)
     {
         lock (_gate)

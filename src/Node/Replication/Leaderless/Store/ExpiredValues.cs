@@ -15,7 +15,6 @@ internal static class ExpiredValues
     /// Replaces the records of dead rows by records without values. A merge of two copies of one version keeps the one
     /// without a value, so another replica can't bring the value back.
     /// </summary>
-    /// <param name="rule">The table's conflict rule.</param>
     /// <param name="dead">Rows without a live version. Changed ones are updated in this list.</param>
     public static async Task RemoveAsync(LocalReplica replica, ConflictRule rule, List<StoredReplicaRow> dead)
     {

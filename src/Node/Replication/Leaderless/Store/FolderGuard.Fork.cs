@@ -32,7 +32,6 @@ internal sealed partial class FolderGuard
     /// <summary>The lineage on this node's disk. It may be that of a former history.</summary>
     private volatile ReplicaLineage? _lineage = ReplicaLineage.Load(options.Data);
 
-    /// <summary>Whether a node of an older release has sent a frame.</summary>
     private volatile bool _hasMetOlderNode;
 
     /// <summary>Whether the cluster was ever recovered or restored. Its first epoch is 1.</summary>

@@ -20,11 +20,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </list>
 /// </summary>
 /// <param name="nodes">The members, and the id of the cluster's current history.</param>
-/// <param name="tables">The table definitions.</param>
-/// <param name="local">Opens this node's folder.</param>
 /// <param name="gossip">The state that every frame reports: the members, and the progress of tombstone sweeps.</param>
 /// <param name="layouts">Caches which disks own the partitions of placed tables.</param>
-/// <param name="logger">Where a rollback is reported.</param>
 internal sealed partial class FolderGuard(
     LeaderlessOptions options,
     IReplicaNodes nodes,

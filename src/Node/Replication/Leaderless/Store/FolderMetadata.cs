@@ -4,8 +4,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The metadata that a replica's folder stores about the cluster: the history in which it has run (a recovery or a
 /// restore starts a new one), and the gossip state at that time.
 /// </summary>
-/// <param name="History">The id of the history.</param>
-/// <param name="GossipState">The gossip state: the members, and the progress of tombstone sweeps.</param>
 /// <param name="IsHistoryReliable">
 /// Whether release 0.4.0 or later wrote <paramref name="History"/>. Release 0.3.0 may fail to update that id after a
 /// recovery, even while it stores the members of the new history. So a folder that it wrote may also have run in any

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// caller queues <see cref="Write"/> at the replica, and reads <see cref="Response"/> once that has completed. The
 /// decision runs on the replica's single writer thread, so no other write can come between the check and the change.
 /// </summary>
-/// <param name="request">The write.</param>
 /// <param name="services">Tells which records are outdated, and whether the disk is low.</param>
 internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices services)
 {

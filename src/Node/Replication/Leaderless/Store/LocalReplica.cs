@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed class LocalReplica : IAsyncDisposable
 {
-    /// <summary>The name of its folder in the data folder.</summary>
     public const string FolderName = FolderSizes.LeaderlessName;
 
     /// <summary>How many of the most recently dropped tables the folder remembers.</summary>
@@ -134,7 +133,6 @@ internal sealed class LocalReplica : IAsyncDisposable
             (store, _) => store.ReadByKey(ranges, maxRows, maxBytes, descending, WriteCounts.Gaps.For(ranges))
         );
 
-    /// <summary>The length of a row's record.</summary>
     public int LengthOf(byte[] storageKey) =>
         Files.ReadOrFail(storageKey, static (store, storageKey) => store.LengthOf(storageKey));
 
@@ -142,7 +140,6 @@ internal sealed class LocalReplica : IAsyncDisposable
     public long LengthOf(byte[] from, byte[] to, int max, long maxBytes, bool descending) =>
         Files.ReadOrFail(from, (store, first) => store.LengthOf(first, to, max, maxBytes, descending));
 
-    /// <summary>Whether the replica has any record of a partition.</summary>
     public bool HasRows(long partition)
     {
         var all = StorageKeyRange.Of(partition);

@@ -21,7 +21,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// of a backup.</para>
 /// </remarks>
 /// <param name="nodes">The members that store replicas.</param>
-/// <param name="definitions">The table definitions.</param>
 internal sealed partial class LocalReplicaManager(
     LeaderlessOptions options,
     IReplicaNodes nodes,

@@ -93,7 +93,6 @@ internal static class ReplicaDump
     /// Merges the rows of a backup's file into a replica, which ignores those of tables that it does not store. It
     /// blocks until they are on disk, because it runs while the replica is opened, before any request is served.
     /// </summary>
-    /// <param name="path">The file.</param>
     /// <param name="placed">
     /// The tables that are split into partitions, whose rows need other keys in a replica than in a backup.
     /// </param>

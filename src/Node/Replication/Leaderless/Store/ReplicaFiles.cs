@@ -146,7 +146,6 @@ internal sealed class ReplicaFiles : IAsyncDisposable
         Store.Apply(index, bytes);
     }
 
-    /// <summary>Flushes the store, and truncates the log up to what was flushed.</summary>
     public void FlushAndTruncateLog()
     {
         try

@@ -186,7 +186,6 @@ internal sealed partial class ReplicaIdentity(
         return isCurrentRun ? records.LastRowWrite : _runs[at + 1].OpenedAt;
     }
 
-    /// <summary>A new random id for a disk or a writer, in 8 bytes.</summary>
     private byte[] NewOrigin() => BitConverter.GetBytes(environment.NextId());
 
     /// <summary>The time in milliseconds, followed by random bits, so that later runs have higher ids.</summary>

@@ -69,8 +69,6 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// Builds the lineage for a recovery, which continues a parent history as a new one. For example, if H2 was
     /// recovered from H1, and is now recovered as H3, the ancestors of H3 are H2 and H1.
     /// </summary>
-    /// <param name="history">The new history.</param>
-    /// <param name="parent">The parent history.</param>
     /// <param name="index">The log index of the new history's first list of members.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
     /// <param name="earlier">
@@ -210,7 +208,6 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
 }
 
 /// <summary>A history from which a cluster was recovered.</summary>
-/// <param name="History">Its id.</param>
 /// <param name="Fork">The last revision that the cluster shares with it.</param>
 /// <param name="RecoveryIndex">
 /// The log index at which the recovery that ended it wrote a new list of members (configuration).

@@ -14,15 +14,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <see cref="JobInputs"/> with which it last ran, a summary of the definitions, layouts and members. The step is
 /// skipped while that summary stays the same.
 /// </remarks>
-/// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
 /// <param name="voteTransition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
 /// <param name="learnerDelivery">
 /// Sends a learner's rows to the voters, because it may have the only copy of a write.
 /// </param>
-/// <param name="sweep">Removes tombstones and expired rows.</param>
-/// <param name="reclaimer">Frees the disk space of removed rows.</param>
-/// <param name="mover">Moves the partitions of placed tables, on the leader.</param>
-/// <param name="hintedRows">Delivers the rows of partitions that this node does not own to their owners.</param>
 /// <param name="folderMerge">Merges the rows of a folder that was set aside back into the tables.</param>
 /// <param name="lostTables">Moves the rows of tables that a recovery has lost to files.</param>
 internal sealed class ReplicaMaintenance(

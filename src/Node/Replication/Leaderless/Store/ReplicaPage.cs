@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </remarks>
 internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredReplicaRow> Rows)
 {
-    /// <summary>The maximum number of rows in a page.</summary>
     public const int MaxRows = 1000;
 
     /// <summary>A page ends with the row that brings it to this many bytes.</summary>
@@ -25,7 +24,6 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     /// <summary>The total length of its keys and records.</summary>
     public long Bytes => Rows.Sum(row => (long)row.StorageKey.Length + row.Record.Length);
 
-    /// <summary>Reads the first page of a range.</summary>
     public static ReplicaPage Read(LocalReplica replica, StorageKeyRange range)
     {
         var page = new ReplicaPage(
@@ -110,7 +108,6 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
         return [range, .. pages];
     }
 
-    /// <summary>Builds the request that compares this page with another replica's.</summary>
     public ReplicaRequest ToCompareRequest() =>
         new(
             Range.Descending ? ReplicaRequestKind.CompareDescending : ReplicaRequestKind.Compare,

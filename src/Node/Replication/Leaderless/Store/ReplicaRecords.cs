@@ -50,7 +50,6 @@ internal sealed class ReplicaRecords(ReplicaFiles files)
 
     public WriteCounts WriteCounts { get; } = new();
 
-    /// <summary>The garbage that its writes have left.</summary>
     public Garbage Garbage =>
         new(
             Volatile.Read(ref _replacedBytes),

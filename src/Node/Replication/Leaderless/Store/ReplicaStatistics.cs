@@ -4,7 +4,6 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>The statistics of one node's replica of a table, for operators.</summary>
-/// <param name="Rows">How many rows it has.</param>
 /// <param name="Deleted">How many tombstones it has, of deleted and of expired rows.</param>
 /// <param name="Hash">A hash over all its records, which is the same for equal replicas.</param>
 /// <param name="IsComplete">Whether it has every write that it acknowledged, and so serves reads.</param>

@@ -25,7 +25,6 @@ internal sealed class ReplicaWriter(
     /// </summary>
     private const long MaxWaitingBytes = 16 << 20;
 
-    /// <summary>Completes when the writer thread has ended.</summary>
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // The queue of the writer thread, and its lock. That is a plain object, because the writer sleeps in Monitor.Wait.
@@ -69,7 +68,6 @@ internal sealed class ReplicaWriter(
     public Task RunAsync(Action action) => EnqueueAsync(writes: [], exclusiveAction: action);
 
     /// <summary>Queues one batch for the writer thread. The task completes when the batch is on disk.</summary>
-    /// <param name="writes">The changes of rows.</param>
     /// <param name="exclusiveAction">An action to run instead of changing rows; null for none.</param>
     /// <param name="keepsResults">Whether the task returns the rows' new records, or an empty array.</param>
     public Task<ReadOnlyMemory<byte>[]> EnqueueAsync(

@@ -23,7 +23,6 @@ internal sealed class ServedTables(string dataFolder)
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
     public void Add(IEnumerable<long> tables) => Change(lines => lines.UnionWith(tables.Select(LineOfTable)));
 
-    /// <summary>Whether <see cref="AddHistory"/> was called for a history.</summary>
     public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(LineOfHistory(history)));
 
     /// <summary>

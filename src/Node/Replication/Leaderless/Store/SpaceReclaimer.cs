@@ -59,7 +59,6 @@ internal sealed class SpaceReclaimer
         );
     }
 
-    /// <summary>Whether it is time for <see cref="Reclaim"/>.</summary>
     public bool IsDue =>
         _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _intervalWhenLow : _interval);
 

@@ -8,10 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal readonly record struct StorageKeyRange(byte[] From, byte[] To, bool Descending = false)
 {
-    /// <summary>Whether it contains no key.</summary>
     public bool IsEmpty => From.AsSpan().SequenceCompareTo(To) >= 0;
 
-    /// <summary>All keys of a partition.</summary>
     public static StorageKeyRange Of(long partition) =>
         new(StorageKeys.Of(partition, []), StorageKeys.Of(partition + 1, []));
 

@@ -32,10 +32,8 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
 {
     private const int BytesPerTable = sizeof(long) + sizeof(byte);
 
-    /// <summary>No tables.</summary>
     public static StoredTables None { get; } = new(ImmutableSortedDictionary<long, Completeness>.Empty);
 
-    /// <summary>Whether the replica stores a table at all.</summary>
     public bool Has(long table) => States.ContainsKey(table);
 
     /// <summary>
@@ -55,10 +53,8 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
         return StorageKeys.IsPlaced(partition) ? Completeness.Complete : States.GetValueOrDefault(partition);
     }
 
-    /// <summary>Returns a copy in which a table has this completeness.</summary>
     public StoredTables With(long table, Completeness completeness) => new(States.SetItem(table, completeness));
 
-    /// <summary>Returns a copy without a table.</summary>
     public StoredTables Without(long table) => new(States.Remove(table));
 
     /// <summary>Writes them: <c>(table:i64, completeness:u8) × n</c>.</summary>
@@ -76,7 +72,6 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
         return bytes;
     }
 
-    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
     public static StoredTables Read(ReadOnlySpan<byte> bytes)
     {
         var tables = None;

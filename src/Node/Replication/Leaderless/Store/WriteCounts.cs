@@ -25,7 +25,6 @@ internal sealed class WriteCounts
     /// <summary>A counter that rises when a row of a placed partition or table is written or removed.</summary>
     public long Of(long partitionOrTable) => _counts.GetValueOrDefault(partitionOrTable);
 
-    /// <summary>Forgets the counters of dropped tables.</summary>
     public void Prune(Func<long, bool> isGone)
     {
         foreach (var (partition, _) in _counts.Where(counted => isGone(StorageKeys.TableOf(counted.Key))))
