@@ -131,7 +131,6 @@ internal static class Addresses
     /// <summary>A base URL without a slash at the end.</summary>
     public static string Format(Uri url) => url.GetLeftPart(UriPartial.Authority);
 
-    /// <summary>Formats a member in the syntax of the option <c>--members</c>.</summary>
     public static string Format(Member member) =>
         string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Format(member.Url)}/{member.Peer}");
 

@@ -25,7 +25,6 @@ internal sealed class AsyncLock
         return new Holder(_semaphore);
     }
 
-    /// <summary>The lock, held; disposing of this releases it.</summary>
     internal readonly struct Holder(SemaphoreSlim semaphore) : IDisposable
     {
         public void Dispose() => semaphore.Release();

@@ -26,9 +26,7 @@ internal static class BackgroundTasks
     private static readonly TimeSpan _maximumPause = TimeSpan.FromSeconds(30);
 
     /// <summary>Runs some work until it returns or is stopped. The work begins on the caller's thread.</summary>
-    /// <param name="name">Names the work in the log.</param>
     /// <param name="onFailure">What follows an exception.</param>
-    /// <param name="work">The work, which gets <paramref name="stop"/>.</param>
     /// <param name="stop">Ends the work, and any pause before a restart.</param>
     /// <returns>A task that the owner awaits before it disposes of what the work uses.</returns>
     public static async Task RunAsync(
@@ -78,7 +76,6 @@ internal static class BackgroundTasks
         _ = RunAsync(name, OnFailure.Restart, work, stop);
 
     /// <summary>Runs a job whose failure does not stop the node. The job starts on the caller's thread.</summary>
-    /// <param name="name">Names the job in the log.</param>
     /// <param name="job">The job. Its owner may cancel it, or dispose of what it uses, at any time.</param>
     /// <param name="failed">
     /// Undoes what the owner has set up for the job, so that nobody waits for it and the next one can start. It is
@@ -110,7 +107,6 @@ internal static class BackgroundTasks
         _ = RunJobAsync(name, job, failed);
 
     /// <summary>Reports the failure of work that runs already, and that its owner awaits only when it stops.</summary>
-    /// <param name="name">Names the work in the log.</param>
     /// <param name="onFailure">What follows an exception; a task can't be restarted.</param>
     /// <param name="task">The work. Its owner may cancel it, or dispose of what it uses, at any time.</param>
     public static async Task WatchAsync(string name, OnFailure onFailure, Task task)

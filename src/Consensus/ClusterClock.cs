@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Consensus;
 /// enough that other nodes jumped too, because they may run on the same machine.
 /// </para>
 /// </summary>
-/// <param name="local">This machine's clocks.</param>
-/// <param name="limit">How far the clocks of two nodes may differ.</param>
 /// <remarks>
 /// All private numbers are in ticks. An offset is a time of day minus the monotonic clock, so it stays constant while a
 /// clock runs normally, and changes by an hour when that clock is set an hour ahead. Each read of the time chooses the
@@ -30,7 +28,6 @@ namespace RaftCluster.Node.Consensus;
 /// </remarks>
 public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvider
 {
-    /// <summary>How long a sample of another node's clock stays valid.</summary>
     internal static readonly TimeSpan SampleLifetime = TimeSpan.FromMinutes(5);
 
     /// <summary>
@@ -103,7 +100,6 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// <summary>Cluster time, if two wall clocks have agreed with it; otherwise null.</summary>
     internal DateTimeOffset? Confirmed => Volatile.Read(ref _isConfirmed) ? GetUtcNow() : null;
 
-    /// <summary>This machine's clocks.</summary>
     internal TimeProvider Local => local;
 
     public override long GetTimestamp() => local.GetTimestamp();
@@ -137,7 +133,6 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     }
 
     /// <summary>Records a sample of another node's clock.</summary>
-    /// <param name="node">Its name.</param>
     /// <param name="clock">Its wall clock at some moment between the request and now.</param>
     /// <param name="requestedAt">When the request was sent, as a <see cref="GetTimestamp"/>.</param>
     /// <param name="confirmed">Its <see cref="Confirmed"/> time; null when it reported none.</param>

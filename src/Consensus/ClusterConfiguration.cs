@@ -2,17 +2,14 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Whether a member votes.</summary>
 public enum MemberRole : byte
 {
-    /// <summary>It has a vote: in elections, and in what is committed.</summary>
     Voter = 1,
 
     /// <summary>It replicates the log and has no vote.</summary>
     Learner = 2,
 }
 
-/// <summary>How a learner becomes a voter.</summary>
 public enum Promotion : byte
 {
     /// <summary>Automatically, when it has been close behind the leader for a while.</summary>
@@ -26,12 +23,9 @@ public enum Promotion : byte
 }
 
 /// <summary>A member as the cluster's configuration has it.</summary>
-/// <param name="Member">Its name and addresses.</param>
-/// <param name="Role">Whether it is a voter or a learner.</param>
 /// <param name="Promotion">How it becomes a voter. Voters have this too, in case they are demoted to learners.</param>
 public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion Promotion)
 {
-    /// <summary>The priority of a member whose priority was never set.</summary>
     public const int DefaultPriority = 100;
 
     /// <summary>The highest priority. The lowest is 0.</summary>
@@ -52,10 +46,8 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     /// <summary>The zone that its node was started with. Nodes announce it once there are read replicas.</summary>
     public string? Zone { get; init; }
 
-    /// <summary>Its name.</summary>
     public string Id => Member.Id;
 
-    /// <summary>Whether it has a vote.</summary>
     public bool IsVoter => Role == MemberRole.Voter;
 }
 
@@ -80,7 +72,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// <summary>The oldest state version whose nodes can read an <see cref="Origin"/>.</summary>
     public const int FirstWithOrigin = 6;
 
-    /// <summary>The maximum number of members.</summary>
     public const int MaximumMembers = 64;
 
     /// <summary>A configuration of these members.</summary>
@@ -92,7 +83,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
         Majority = (Voters.Count() / 2) + 1;
     }
 
-    /// <summary>All members.</summary>
     public ImmutableArray<ConfiguredMember> Members { get; }
 
     /// <summary>
@@ -115,7 +105,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public bool OriginPrecedesWrites => (Origin & 1) == 1;
 
-    /// <summary>The members that vote.</summary>
     public IEnumerable<ConfiguredMember> Voters => Members.Where(member => member.IsVoter);
 
     /// <summary>Whether some member has a DNS name, which older versions can't read.</summary>
@@ -127,7 +116,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// <summary>Whether some member is a read replica or has a zone, which older versions can't read.</summary>
     public bool HasReplicasOrZones => Members.Any(member => member.IsReplica || member.Zone is not null);
 
-    /// <summary>How many voters make a majority.</summary>
     public int Majority { get; }
 
     /// <summary>The configuration in which a cluster begins: all members are voters.</summary>
@@ -152,11 +140,9 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public ClusterConfiguration With(ConfiguredMember member) =>
         new(Members.Where(other => other.Id != member.Id).Append(member), StateVersion) { Origin = Origin };
 
-    /// <summary>This configuration without a member.</summary>
     public ClusterConfiguration Without(string id) =>
         new(Members.Where(member => member.Id != id), StateVersion) { Origin = Origin };
 
-    /// <summary>This configuration with another state version.</summary>
     public ClusterConfiguration WithStateVersion(int stateVersion) => new(Members, stateVersion) { Origin = Origin };
 
     /// <summary>
@@ -184,7 +170,6 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 /// <param name="Term">The entry's term; 0 for that one.</param>
 public sealed record ConfigurationAt(long Index, long Term, ClusterConfiguration Configuration)
 {
-    /// <summary>The configuration in which a cluster begins.</summary>
     public static ConfigurationAt Initial(IEnumerable<Member> members) =>
         new(Index: 0, Term: 0, ClusterConfiguration.Initial(members));
 }

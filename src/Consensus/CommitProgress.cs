@@ -15,10 +15,8 @@ internal sealed class CommitProgress
         Applied = new ProgressGate(applied);
     }
 
-    /// <summary>The last index known to be committed.</summary>
     public long Committed => Volatile.Read(ref _committed);
 
-    /// <summary>The last index applied.</summary>
     public ProgressGate Applied { get; }
 
     /// <summary>

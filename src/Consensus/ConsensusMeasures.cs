@@ -35,7 +35,6 @@ public sealed class ConsensusMeasures
     /// <summary>How often the leader changed, as this node saw it.</summary>
     public Tally LeaderChanges { get; } = new();
 
-    /// <summary>How often this node stood for election.</summary>
     public Tally Elections { get; } = new();
 
     /// <summary>How often this node flushed its rows and compacted its log.</summary>
@@ -47,10 +46,8 @@ public sealed class ConsensusMeasures
     /// <summary>Snapshot transfers to another node that were interrupted. Each resumes where it stopped.</summary>
     public Tally SnapshotsInterrupted { get; } = new();
 
-    /// <summary>Bytes of snapshots that were sent.</summary>
     public Tally SnapshotBytesSent { get; } = new();
 
-    /// <summary>Snapshots that were installed here.</summary>
     public Tally SnapshotsInstalled { get; } = new();
 
     /// <summary>Snapshots that were received completely and failed verification.</summary>
@@ -84,7 +81,6 @@ public enum ProposalEnd
     /// <summary>On the leader's disk, and acknowledged before it was committed.</summary>
     Accepted,
 
-    /// <summary>Rejected: this node does not lead.</summary>
     NotLeader,
 
     /// <summary>Rejected: too many proposals were waiting.</summary>
@@ -93,7 +89,6 @@ public enum ProposalEnd
     /// <summary>Rejected: not all members can apply it yet.</summary>
     TooNew,
 
-    /// <summary>The outcome is unknown.</summary>
     Unknown,
 
     /// <summary>Rejected: a disk had too little free space.</summary>
@@ -105,7 +100,6 @@ public enum ProposalEnd
 /// </summary>
 public sealed record ConsensusFigures
 {
-    /// <summary>All gauges empty.</summary>
     public static ConsensusFigures None { get; } = new();
 
     /// <summary>The last index that is on this node's disk.</summary>
@@ -117,7 +111,6 @@ public sealed record ConsensusFigures
     /// <summary>Proposals that are not in an entry yet.</summary>
     public int ProposalsWaiting { get; init; }
 
-    /// <summary>Their bytes.</summary>
     public long BytesWaiting { get; init; }
 
     /// <summary>On a leader, how far the others are behind; otherwise empty.</summary>
@@ -140,7 +133,6 @@ public sealed record ConsensusFigures
 }
 
 /// <summary>How far a member's disk is behind its leader's log.</summary>
-/// <param name="Member">The member's id.</param>
 /// <param name="Entries">How many entries it lacks.</param>
 /// <param name="Bytes">The size of their records.</param>
 /// <param name="Age">The age of the oldest missing entry; zero when none is missing.</param>

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Consensus;
 /// </summary>
 public sealed record ConsensusOptions
 {
-    /// <summary>This node.</summary>
     public required Member Self { get; init; }
 
     /// <summary>
@@ -28,7 +27,6 @@ public sealed record ConsensusOptions
     /// <summary>An alternative address for a node that is not at its configured one; null for none.</summary>
     internal Func<string, PeerAddress?> AlternativeAddress { get; init; } = static _ => null;
 
-    /// <summary>Resolves a DNS name.</summary>
     internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
     /// <summary>Secures the connections between nodes; null for clear text.</summary>
@@ -106,7 +104,6 @@ public sealed record ConsensusOptions
     /// <summary>Whether a new cluster needs all its voters to bootstrap, not only a majority.</summary>
     public bool NeedsAllToBootstrap { get; init; }
 
-    /// <summary>How far the clocks of two nodes may differ.</summary>
     public TimeSpan MaximumClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>The maximum bytes of proposals that may wait for the log; more are rejected as overloaded.</summary>
@@ -174,7 +171,6 @@ public sealed record ConsensusOptions
     /// </summary>
     public int SnapshotBurstBytes { get; init; } = 64 << 20;
 
-    /// <summary>This node's consensus metrics.</summary>
     public ConsensusMeasures Measures { get; init; } = new();
 
     /// <summary>The newest entry format that may be proposed under a configuration.</summary>

@@ -3,16 +3,12 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>A node's role in the current term.</summary>
 public enum Role : byte
 {
-    /// <summary>Follows a leader, or waits for one.</summary>
     Follower = 0,
 
-    /// <summary>Stands for election.</summary>
     Candidate = 1,
 
-    /// <summary>Leads.</summary>
     Leader = 2,
 
     /// <summary>Replicates the log and has no vote.</summary>
@@ -39,7 +35,6 @@ public enum DiskHealth : byte
 public sealed record Member(string Id, Uri Url, PeerAddress Peer);
 
 /// <summary>What this node knows of a member.</summary>
-/// <param name="Configured">The member and its role.</param>
 /// <param name="MatchIndex">
 /// The last index known to be on its disk; null when this node can't know (it does not lead).
 /// </param>
@@ -56,7 +51,6 @@ public sealed record MemberStatus(
     SnapshotProgress? Snapshot = null
 )
 {
-    /// <summary>Its name and addresses.</summary>
     public Member Member => Configured.Member;
 
     /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
@@ -90,25 +84,16 @@ public sealed record SnapshotProgress(long Index, long Sent, long Total)
 }
 
 /// <summary>The free disk space that another node reports in each response to its leader.</summary>
-/// <param name="Free">Its free bytes.</param>
 /// <param name="IsLow">Whether that is less than its reserve.</param>
 public sealed record PeerDiskSpace(long Free, bool IsLow);
 
 /// <summary>The leader as this node sees it. Every response carries this information.</summary>
-/// <param name="Role">What this node is now.</param>
-/// <param name="Leader">Who leads, as far as it knows.</param>
-/// <param name="Term">Its current term.</param>
 /// <param name="IsRebuilding">
 /// Whether the node has lost its data or has just joined, and has not caught up. It then can't serve reads locally.
 /// </param>
 public sealed record LeadershipInfo(Role Role, Member? Leader, long Term, bool IsRebuilding = false);
 
 /// <summary>This node's view of the cluster.</summary>
-/// <param name="Role">What it is now.</param>
-/// <param name="Leader">Who leads, as far as it knows.</param>
-/// <param name="Term">Its current term.</param>
-/// <param name="LastIndex">The last index of its log.</param>
-/// <param name="CommitIndex">The last index known to be committed.</param>
 /// <param name="AppliedIndex">The last index applied: at most <paramref name="CommitIndex"/>.</param>
 /// <param name="Members">All members, this node among them.</param>
 public sealed record ConsensusStatus(
@@ -128,7 +113,6 @@ public sealed record ConsensusStatus(
     /// <summary>That entry's term.</summary>
     public long ConfigurationTerm { get; init; }
 
-    /// <summary>Whether that entry is committed.</summary>
     public bool IsConfigurationCommitted { get; init; } = true;
 
     /// <summary>
@@ -176,7 +160,6 @@ public sealed record ConsensusStatus(
     /// </summary>
     public string? LeaderUnreachable { get; init; }
 
-    /// <summary>This node's judgement of its own disk.</summary>
     public DiskHealth DiskHealth { get; init; }
 
     /// <summary>The evidence for a slow or stalled disk, for operators; null if the disk is neither.</summary>

@@ -2,7 +2,6 @@ namespace RaftCluster.Node.Consensus;
 
 /// <summary>The free space of a node's disk, and whether it is enough.</summary>
 /// <param name="Total">The disk's size in bytes.</param>
-/// <param name="Free">Its free bytes.</param>
 /// <param name="Reserve">How many bytes of it are to stay free.</param>
 /// <param name="Working">The additional bytes that the store needs to rewrite its files.</param>
 /// <param name="IsLow">

@@ -10,7 +10,6 @@ internal static class ExclusionMessages
         $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {local}: "
         + "start the version that it ran before, or a newer one (docs/operate/upgrade.md)";
 
-    /// <summary>The message for two nodes with different histories.</summary>
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because a majority restarted with empty folders or old "
         + "copies: to keep the older data, stop all nodes and run raftctl recover on a folder that has it; to keep the "

@@ -3,10 +3,8 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node;
 
-/// <summary>The process's exit codes, for scripts and service managers.</summary>
 public static class ExitCode
 {
-    /// <summary>A clean stop.</summary>
     public const int Ok = 0;
 
     /// <summary>A bug: an unexpected exception.</summary>
@@ -26,7 +24,6 @@ public static class ExitCode
     /// <summary>The disk failed under the log or the store.</summary>
     public const int Disk = 5;
 
-    /// <summary>The disk is full.</summary>
     public const int DiskFull = 6;
 
     /// <summary>What is on disk is damaged, or this replica differs from the others.</summary>
@@ -38,7 +35,6 @@ public static class ExitCode
     /// </summary>
     public const int Clock = 8;
 
-    /// <summary>This node was removed from the cluster: it has nothing more to do.</summary>
     public const int Removed = 9;
 
     /// <summary>The cluster does not let this node join.</summary>
@@ -51,7 +47,6 @@ public static class ExitCode
 /// <summary>An exception after which the process can't continue.</summary>
 public interface IHasExitCode
 {
-    /// <summary>The code with which the process ends.</summary>
     int ExitCode { get; }
 }
 
@@ -65,7 +60,6 @@ public static partial class FailStop
     internal static long ApplyingEntry { get; set; }
 
     /// <summary>Writes one line to standard error and exits, without unwinding, finalisers or a stack trace.</summary>
-    /// <param name="code">One of <see cref="ExitCode"/>.</param>
     /// <param name="message">What happened and where, in one line.</param>
     [DoesNotReturn]
     public static void Now(int code, string message)

@@ -18,6 +18,5 @@ public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, I
     /// Ends the process because the rows can no longer be read or written, after recording on disk what the next start
     /// must know.
     /// </summary>
-    /// <param name="failed">What happened.</param>
     void Fail(StorageException failed) => FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 }

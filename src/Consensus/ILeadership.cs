@@ -24,12 +24,10 @@ public interface ILeadership
     /// Drains this node, or ends that. A drained node hands over the leadership and does not stand for election. It
     /// still votes and replicates, and stays drained across restarts.
     /// </summary>
-    /// <param name="drained">Whether it is to be drained.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation);
 }
 
-/// <summary>The result of an <see cref="ILeadership"/> command.</summary>
 public abstract record LeadershipResult
 {
     private LeadershipResult() { }

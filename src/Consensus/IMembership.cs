@@ -1,10 +1,8 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>Changes the members of the cluster.</summary>
 public interface IMembership
 {
     /// <summary>Adds, alters or removes a member. This node must be the leader.</summary>
-    /// <param name="change">The requested change.</param>
     /// <param name="cancellation">
     /// Cancelled when the caller waits no longer: the response is then unknown unless nothing was proposed yet.
     /// </param>

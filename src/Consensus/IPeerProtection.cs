@@ -11,13 +11,11 @@ internal interface IPeerProtection
     /// <summary>Protects a connection that this node made.</summary>
     /// <param name="connection">The connection, which the returned stream then owns.</param>
     /// <param name="to">The node that must be at the other end.</param>
-    /// <param name="token">Ends the attempt.</param>
     /// <exception cref="IOException">The other end is not that node, or does not accept this one as a node.</exception>
     ValueTask<Stream> ProtectAsync(Stream connection, Member to, CancellationToken token);
 
     /// <summary>Checks that a caller is the node that it claims to be.</summary>
     /// <param name="certificate">Its certificate, which a CA of the nodes has signed; null for none.</param>
-    /// <param name="caller">The name that it claims.</param>
     /// <param name="known">That member, as this node knows it; null when it does not know it yet.</param>
     /// <returns>The reason to reject it, or null.</returns>
     string? CheckCaller(X509Certificate2? certificate, string caller, Member? known);

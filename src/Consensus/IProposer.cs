@@ -99,9 +99,6 @@ public abstract record Proposal
     public bool IsTableChanged() => this is Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } };
 
     /// <summary>Committed and applied.</summary>
-    /// <param name="Outcome">What it did.</param>
-    /// <param name="Index">Its entry's index.</param>
-    /// <param name="Term">Its entry's term.</param>
     /// <param name="OnEveryVoter">False if <see cref="Durability.All"/> was requested and not reached in time.</param>
     public sealed record Done(Outcome Outcome, long Index, long Term, bool OnEveryVoter = true) : Proposal
     {
@@ -111,7 +108,6 @@ public abstract record Proposal
 
     /// <summary>On the leader's disk and being replicated (<see cref="Durability.Leader"/> only).</summary>
     /// <param name="Index">Its entry's index, unless the entry is lost.</param>
-    /// <param name="Term">Its entry's term.</param>
     public sealed record Accepted(long Index, long Term) : Proposal;
 
     /// <summary>Rejected: this node does not lead. Nothing was appended.</summary>
@@ -129,14 +125,12 @@ public abstract record Proposal
     /// Rejected: a disk had too little free space when the entry was to be made. Nothing was appended.
     /// </summary>
     /// <param name="Node">The node with that disk: the leader, or a voter that is needed for a majority.</param>
-    /// <param name="Free">Its free bytes.</param>
     /// <param name="MaxCost">
     /// The maximum <see cref="EntryCost"/> that the disk accepts; null when it is too low for any growth.
     /// </param>
     public sealed record NoSpace(string Node, long Free, long? MaxCost) : Proposal;
 
     /// <summary>The outcome is unknown: the entry may be in some logs, and may or may not be committed later.</summary>
-    /// <param name="Why">Why there is no result, in a few words.</param>
     public sealed record Unknown(string Why) : Proposal;
 }
 

@@ -28,21 +28,17 @@ internal interface IReplicaNodes
 
 /// <summary>The nodes that store the replicas: the voters.</summary>
 /// <param name="Configuration">The index of the configuration that lists them.</param>
-/// <param name="Nodes">Their names.</param>
 /// <param name="LocalIndex">This node's position among them; -1 when it stores no replica.</param>
 internal sealed record ReplicaNodes(long Configuration, ImmutableArray<string> Nodes, int LocalIndex)
 {
-    /// <summary>The smallest majority of them.</summary>
     public int Majority => (Nodes.Length / 2) + 1;
 
-    /// <summary>The voters other than this node.</summary>
     public IEnumerable<string> Others => Nodes.Where((_, at) => at != LocalIndex);
 
     /// <summary>The members without a vote, except read replicas, which store no rows of these tables.</summary>
     public ImmutableArray<string> Learners { get; init; } = [];
 }
 
-/// <summary>The link to another node's replica.</summary>
 internal interface IReplicaLink
 {
     /// <summary>
@@ -52,7 +48,6 @@ internal interface IReplicaLink
     TimeSpan PacingOf(PeerChannel channel) => TimeSpan.Zero;
 
     /// <summary>Sends a request to the other node's replica of the tables without a leader.</summary>
-    /// <param name="channel">The connection to use.</param>
     /// <param name="frame">The complete frame.</param>
     /// <param name="read">Parses the response's body. It must not keep a reference to the bytes.</param>
     /// <param name="limit">How long the other node may be silent.</param>
@@ -72,24 +67,18 @@ internal interface IReplicaLink
 internal interface IReplicaHandler
 {
     /// <summary>Handles a frame of requests.</summary>
-    /// <param name="channel">The connection on which it arrived.</param>
     /// <param name="body">Its body, which stays as it is.</param>
-    /// <param name="token">Ends the wait.</param>
     /// <returns>The complete frame of the response.</returns>
     ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token);
 
     /// <summary>Prepares the replicas for a member to gain or lose its vote, and waits briefly for that.</summary>
-    /// <param name="node">The member.</param>
     /// <param name="isAlive">
     /// Whether the member counts as alive. Only then can it pass its rows on to the other replicas.
     /// </param>
-    /// <param name="cancellation">Ends the wait.</param>
     /// <returns>Why the change must wait; null when it may be made.</returns>
     ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation);
 
     /// <summary>Waits a moment for a learner that is alive to deliver its rows, before it is removed.</summary>
-    /// <param name="node">The learner.</param>
-    /// <param name="cancellation">Ends the wait.</param>
     /// <returns>Why the removal must wait; null when it may be made.</returns>
     ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation);
 
@@ -102,11 +91,9 @@ internal interface IReplicaHandler
     /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
     bool IsLeaving(string node);
 
-    /// <summary>Whether the cluster has a table without a leader.</summary>
     bool HasTables { get; }
 }
 
 /// <summary>Why a member can't be removed now.</summary>
-/// <param name="Why">The cause.</param>
 /// <param name="IsFinal">Whether a retry can't help.</param>
 internal sealed record RemovalWait(string Why, bool IsFinal);

@@ -23,7 +23,6 @@ public interface IRowSnapshots
 /// <summary>A copy of the rows in a folder, until it is disposed.</summary>
 /// <param name="Position">The last log entry and revision that the copy includes.</param>
 /// <param name="Files">Its files and their lengths, in bytes.</param>
-/// <param name="Release">Releases the copy.</param>
 public sealed record RowSnapshot(
     string Folder,
     AppliedPosition Position,

@@ -1,12 +1,8 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>A requested change of the cluster's membership.</summary>
-/// <param name="Id">The member to change.</param>
 public abstract record MemberChange(string Id)
 {
     /// <summary>A new member, which begins as a learner.</summary>
-    /// <param name="Member">Its name and addresses.</param>
-    /// <param name="Promotion">How it becomes a voter.</param>
     public sealed record Add(Member Member, Promotion Promotion) : MemberChange(Member.Id)
     {
         /// <inheritdoc cref="ConfiguredMember.IsReplica"/>
@@ -15,7 +11,6 @@ public abstract record MemberChange(string Id)
         /// <inheritdoc cref="ConfiguredMember.Zone"/>
         public string? Zone { get; init; }
 
-        /// <summary>The member that it becomes.</summary>
         public ConfiguredMember ToLearner() =>
             new(Member, MemberRole.Learner, IsReplica ? Promotion.Never : Promotion)
             {
@@ -33,10 +28,8 @@ public abstract record MemberChange(string Id)
         /// <summary>Where it listens for the other nodes.</summary>
         public PeerAddress? Peer { get; init; }
 
-        /// <summary>Its new role.</summary>
         public MemberRole? Role { get; init; }
 
-        /// <summary>How it becomes a voter.</summary>
         public Promotion? Promotion { get; init; }
 
         /// <summary>How much it is preferred as the leader. Setting one raises the state version.</summary>
@@ -50,7 +43,6 @@ public abstract record MemberChange(string Id)
     /// Raises the state version, if all members can apply the newer entries. It concerns no single member, so its id is
     /// empty.
     /// </summary>
-    /// <param name="StateVersion">The new state version.</param>
     internal sealed record Raise(int StateVersion) : MemberChange("")
     {
         /// <summary>
@@ -68,7 +60,6 @@ public abstract record MemberChange(string Id)
         public bool PrecedesWrites { get; init; }
     }
 
-    /// <summary>Removes a member.</summary>
     public sealed record Remove(string Id) : MemberChange(Id)
     {
         /// <summary>
@@ -78,19 +69,16 @@ public abstract record MemberChange(string Id)
     }
 }
 
-/// <summary>Why a change of membership is rejected.</summary>
 public enum MembershipRejection : byte
 {
     /// <summary>An earlier change is not committed yet.</summary>
     ChangeInProgress = 1,
 
-    /// <summary>There is no such member.</summary>
     NoSuchMember = 2,
 
     /// <summary>There is a member of this name with other addresses.</summary>
     MemberExists = 3,
 
-    /// <summary>Another member has the address.</summary>
     AddressTaken = 4,
 
     /// <summary>Too few of the voters after the change are healthy.</summary>
@@ -99,7 +87,6 @@ public enum MembershipRejection : byte
     /// <summary>A learner that is too far behind can't become a voter.</summary>
     LearnerBehind = 6,
 
-    /// <summary>The cluster has the maximum number of members.</summary>
     TooManyMembers = 7,
 
     /// <summary>The member leads, and no other node can take over now.</summary>
@@ -112,14 +99,11 @@ public enum MembershipRejection : byte
     IsReplica = 10,
 }
 
-/// <summary>The result of a <see cref="MemberChange"/>.</summary>
 public abstract record MembershipResponse
 {
     private MembershipResponse() { }
 
     /// <summary>The change is committed, or was already in effect.</summary>
-    /// <param name="Now">The current configuration.</param>
-    /// <param name="Changed">Whether anything had to be changed.</param>
     public sealed record Done(ConfigurationAt Now, bool Changed) : MembershipResponse
     {
         /// <summary>What may have been lost through the change; null for nothing.</summary>
@@ -130,11 +114,9 @@ public abstract record MembershipResponse
     public sealed record NotLeader : MembershipResponse;
 
     /// <summary>Rejected: nothing was done.</summary>
-    /// <param name="Reason">Why.</param>
     /// <param name="Detail">The same in a sentence.</param>
     public sealed record Rejected(MembershipRejection Reason, string Detail) : MembershipResponse;
 
     /// <summary>The outcome is unknown: the entry is in some logs, and may or may not be committed later.</summary>
-    /// <param name="Why">Why there is no result.</param>
     public sealed record Unknown(string Why) : MembershipResponse;
 }

@@ -8,7 +8,6 @@ namespace RaftCluster.Node;
 /// pause grows while that object keeps failing. Thread-safe.
 /// </summary>
 /// <param name="kind">The word for an object in reports.</param>
-/// <param name="time">Measures the pauses.</param>
 internal sealed class ObjectFailures(string kind, TimeProvider time)
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(1);

@@ -14,17 +14,14 @@ public sealed record PeerAddress(string Host, int Port)
     /// <summary>The IP address; null when the host is a DNS name.</summary>
     public IPAddress? Ip { get; } = IPAddress.TryParse(Host, out var ip) ? ip : null;
 
-    /// <summary>Converts an IP endpoint.</summary>
     public static implicit operator PeerAddress(IPEndPoint endPoint) => FromIPEndPoint(endPoint);
 
-    /// <summary>Converts an IP endpoint.</summary>
     public static PeerAddress FromIPEndPoint(IPEndPoint endPoint)
     {
         ArgumentNullException.ThrowIfNull(endPoint);
         return new(endPoint.Address.ToString(), endPoint.Port);
     }
 
-    /// <summary>Converts this address to the base library's type.</summary>
     public EndPoint ToEndPoint() => Ip is { } ip ? new IPEndPoint(ip, Port) : new NamedEndPoint(Host, Port);
 
     /// <summary><c>HOST:PORT</c>, an IPv6 address in brackets.</summary>

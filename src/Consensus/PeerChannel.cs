@@ -9,7 +9,6 @@ internal enum PeerChannel : byte
     /// <summary>Entries and heartbeats.</summary>
     Entries = 1,
 
-    /// <summary>Votes.</summary>
     Votes = 2,
 
     /// <summary>Read index queries to a leader, which may take as long as a round to the majority.</summary>
@@ -24,10 +23,8 @@ internal enum PeerChannel : byte
     /// <summary>Transactions that a follower forwards to the leader, which take as long as a commit.</summary>
     Proposals = 6,
 
-    /// <summary>Writes to another replica of a table without a leader.</summary>
     CopyWrites = 7,
 
-    /// <summary>Reads from another replica of a table without a leader.</summary>
     CopyReads = 8,
 
     /// <summary>Comparisons of complete replicas, which have no time bound.</summary>

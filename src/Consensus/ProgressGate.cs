@@ -18,10 +18,8 @@ internal sealed class ProgressGate(long reached)
     private int _cancelled;
     private volatile bool _isAwaited;
 
-    /// <summary>The number reached.</summary>
     public long Reached => Volatile.Read(ref _reached);
 
-    /// <summary>Whether any caller waits.</summary>
     public bool IsAwaited => _isAwaited;
 
     /// <summary>The number of queued waiters, including cancelled ones that are not purged yet.</summary>

@@ -1,8 +1,6 @@
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>The range of peer protocol versions that a node supports.</summary>
-/// <param name="Lowest">The oldest.</param>
-/// <param name="Highest">The newest.</param>
 internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
 {
     /// <summary>The newest protocol that this code speaks.</summary>

@@ -11,7 +11,6 @@ internal static class RandomNumbers
     /// <summary>Draws a number that is at least <paramref name="from"/>, and below <paramref name="to"/>.</summary>
     public static int Next(int from, int to) => Seeded?.Next(from, to) ?? RandomNumberGenerator.GetInt32(from, to);
 
-    /// <summary>Draws so many bytes.</summary>
     public static byte[] NextBytes(int count)
     {
         if (Seeded is null)

@@ -16,7 +16,6 @@ internal sealed class SharedRound
     private TaskCompletionSource<long?>? _next;
 
     /// <param name="round">Runs one round. Its exception is passed to the round's waiters.</param>
-    /// <param name="roundTrip">Returns how long a round takes.</param>
     public SharedRound(Func<Task<long?>> round, Func<TimeSpan> roundTrip)
     {
         _round = round;

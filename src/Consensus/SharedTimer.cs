@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Consensus;
 /// </summary>
 internal sealed class SharedTimer
 {
-    /// <summary>The time between two ticks.</summary>
     public static readonly TimeSpan Period = TimeSpan.FromMilliseconds(200);
 
     private static readonly ConditionalWeakTable<TimeProvider, SharedTimer> _ofClocks = [];

@@ -5,7 +5,6 @@ namespace RaftCluster.Node;
 /// <summary>Maps failures of the row store to exit codes.</summary>
 internal static class StorageFaults
 {
-    /// <summary>The exit code for a failure.</summary>
     public static int ExitCodeOf(StorageFault fault) =>
         fault switch
         {

@@ -11,7 +11,6 @@ internal static class SystemUptime
     /// Returns a function for the time that the machine was suspended since this call. The monotonic clock stands still
     /// during suspension, and Linux's uptime does not.
     /// </summary>
-    /// <param name="time">The monotonic clock.</param>
     public static Func<TimeSpan> Slept(TimeProvider time)
     {
         var started = time.GetTimestamp();

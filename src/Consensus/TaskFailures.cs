@@ -11,7 +11,6 @@ internal sealed record InternalError(string Source, string Reason, DateTimeOffse
 /// Logs and counts the unexpected exceptions of requests and <see cref="BackgroundTasks"/>, and ends the node where it
 /// must.
 /// </summary>
-/// <param name="logger">The node's log.</param>
 /// <param name="stop">Ends the process with an exit code and a message.</param>
 /// <param name="time">Measures the pauses before restarts.</param>
 internal sealed partial class TaskFailures(ILogger logger, Action<int, string> stop, TimeProvider time)
@@ -29,7 +28,6 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// <summary>The instance that receives the failures of the calling code.</summary>
     public static TaskFailures Current => _ofFlow.Value ?? _ofProcess;
 
-    /// <summary>How many exceptions were reported.</summary>
     public long Count => OfRequests + OfTasks;
 
     public long OfRequests => Interlocked.Read(ref _ofRequests);

@@ -9,7 +9,6 @@ internal sealed class TimeLimit : CancellationTokenSource
     private readonly CancellationTokenRegistration _link;
 
     /// <param name="limit">The timeout. <see cref="CancellationTokenSource.CancelAfter(TimeSpan)"/> resets it.</param>
-    /// <param name="time">Measures it.</param>
     /// <param name="other">Cancels it earlier.</param>
     public TimeLimit(TimeSpan limit, TimeProvider time, CancellationToken other)
         : base(limit, time) =>

@@ -19,14 +19,12 @@ public sealed class TokenBucket(long rate, TimeSpan period, long capacity, TimeP
     // Measured from _createdAt.
     private TimeSpan _fullAt;
 
-    /// <summary>Creates a bucket with a rate per second.</summary>
     public static TokenBucket PerSecond(long rate, long capacity, TimeProvider time) =>
         new(rate, TimeSpan.FromSeconds(1), capacity, time);
 
     /// <summary>Whether the balance is above zero.</summary>
     public bool HasBalance => TimeUntilFull() < TimeToRefill(capacity);
 
-    /// <summary>Whether the balance is at its maximum.</summary>
     public bool IsFull => TimeUntilFull() <= TimeSpan.Zero;
 
     /// <summary>Takes tokens if the balance covers them, and otherwise takes none.</summary>

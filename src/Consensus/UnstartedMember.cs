@@ -18,7 +18,6 @@ public static class UnstartedMember
     public static string NameOf(PeerAddress peer) =>
         FormattableString.Invariant($"{Prefix}{XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(peer.ToString())):x16}");
 
-    /// <summary>Whether a member is such a placeholder.</summary>
     public static bool Is(ConfiguredMember member) =>
         !member.IsVoter
         && member.Id.Length == Prefix.Length + HashDigits

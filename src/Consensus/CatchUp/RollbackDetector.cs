@@ -9,10 +9,7 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// old copy. The log in the folder is a valid prefix of the history, so nothing is discarded: the leader sends the
 /// rest. Until then, the node must not help to elect a candidate that lacks entries that this node has lost.
 /// </summary>
-/// <param name="votes">Stores the current term and vote.</param>
-/// <param name="progress">How much is applied.</param>
 /// <param name="isComplete">Whether the node believes that it has all that it ever acknowledged.</param>
-/// <param name="enterTerm">Moves the node to a later term.</param>
 internal sealed partial class RollbackDetector(
     IRaftLog log,
     IVoteStore votes,
@@ -39,7 +36,6 @@ internal sealed partial class RollbackDetector(
     public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
 
     /// <summary>Processes another node's log report.</summary>
-    /// <param name="witness">The other node's name.</param>
     /// <param name="report">What the other node has seen of this node, and what it knows to be committed.</param>
     /// <param name="sharesHistory">Whether the other node certainly has the same history as this node.</param>
     public void Receive(string witness, LogReport report, bool sharesHistory)

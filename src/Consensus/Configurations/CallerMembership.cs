@@ -23,7 +23,6 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     public Member? Find(string id) => configurations.Newest(log).Configuration.Find(id)?.Member;
 
     /// <summary>Determines a caller's membership status.</summary>
-    /// <param name="caller">Its name.</param>
     /// <param name="knownIndex">The index of the newest configuration it knows.</param>
     public CallerStanding Of(string caller, long knownIndex)
     {
@@ -51,7 +50,6 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     }
 }
 
-/// <summary>The membership status of a calling node.</summary>
 internal abstract record CallerStanding
 {
     private CallerStanding() { }

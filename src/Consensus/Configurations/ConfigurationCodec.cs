@@ -28,7 +28,6 @@ internal static class ConfigurationCodec
 
     private const byte FormatWithoutStateVersion = 1;
 
-    /// <summary>Stands for a priority that was never set.</summary>
     private const ushort NoPriority = ushort.MaxValue;
 
     // More than two addresses of 255 bytes, two names and the numbers need.

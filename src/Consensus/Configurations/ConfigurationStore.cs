@@ -53,7 +53,6 @@ internal sealed class ConfigurationStore
     public ConfigurationAt? Last => _known.LastOrDefault();
 
     /// <summary>Reads the configurations of a data folder.</summary>
-    /// <param name="data">The folder.</param>
     /// <param name="stop">Ends the process when the disk fails later on.</param>
     /// <exception cref="LogDamageException">It is damaged.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>

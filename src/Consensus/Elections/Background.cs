@@ -20,7 +20,5 @@ internal abstract class Background(string name) : IAsyncDisposable
         }
     }
 
-    /// <summary>The task's work.</summary>
-    /// <param name="token">Cancelled when the node stops.</param>
     protected abstract Task RunAsync(CancellationToken token);
 }

@@ -12,14 +12,10 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// is one round of requests to the other voters. A campaign starts with a pre-vote, or right after startup with a roll
 /// call: a pre-vote that needs every voter. Winning it clears this node to run the real election.
 /// </summary>
-/// <param name="rules">Decide each step.</param>
 /// <param name="raft">The Raft library's node, which stores the term and the vote, and changes the role.</param>
 /// <param name="log">The log, whose last entry decides who may win.</param>
-/// <param name="peers">The members.</param>
 /// <param name="contact">Knows the last leader contact. Its <c>Now</c> is the time since the node's start.</param>
 /// <param name="disk">Whether this node's data is intact, new or being rebuilt.</param>
-/// <param name="measures">The metrics.</param>
-/// <param name="time">Creates the timer.</param>
 internal sealed partial class Elector(
     ElectionRules rules,
     RaftNode raft,
@@ -111,7 +107,6 @@ internal sealed partial class Elector(
         }
     }
 
-    /// <summary>Starts to monitor the leader.</summary>
     public void Start()
     {
         Locked(() =>
@@ -140,7 +135,6 @@ internal sealed partial class Elector(
         Evaluate();
     }
 
-    /// <summary>Records that this node is about to stop.</summary>
     public void BeginStop() => Locked(() => rules.IsStopping = true);
 
     /// <summary>Records that the leader's process has certainly ended, so there is no timeout to wait for.</summary>

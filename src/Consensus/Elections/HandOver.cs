@@ -14,12 +14,6 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// simply resume here.
 /// </summary>
 /// <param name="raft">This node. It can hand over only once it has committed in its term (LeadsWithCommit).</param>
-/// <param name="peers">The voters, this node among them.</param>
-/// <param name="proposer">Accepts the writes.</param>
-/// <param name="leaders">Reports who leads.</param>
-/// <param name="leaderTerm">The term that this node leads, or led, in.</param>
-/// <param name="options">The time limits.</param>
-/// <param name="time">Measures them.</param>
 internal sealed class HandOver(
     RaftNode raft,
     IRaftLog log,

@@ -37,7 +37,6 @@ internal sealed class LeaderContact(TimeProvider time)
     /// <summary>The time since the last contact with a leader; null if there was none.</summary>
     public TimeSpan? SinceLastContact => LastContactAt is { } at ? Now - at : null;
 
-    /// <summary>Called when a leader's request arrives.</summary>
     public void BeginRequest() => Interlocked.Increment(ref _requestsInProgress);
 
     /// <summary>Called when the request has been processed.</summary>

@@ -220,7 +220,6 @@ internal sealed partial class LeadershipChanges(
     /// Hands over as soon as another node can lead. This node is drained, and leads only because no other node did.
     /// </summary>
     /// <param name="before">This method's task from an earlier term.</param>
-    /// <param name="token">Cancels the attempts.</param>
     private async Task HandOverWhileDrainedAsync(Task before, CancellationToken token)
     {
         // Chain the tasks, so that they don't overlap, and DisposeAsync need only await the last.

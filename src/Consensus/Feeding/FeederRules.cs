@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Consensus.Feeding;
 /// <param name="Match">The end of its log; 0 if that is unknown, or before the start of the leader's.</param>
 internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Match)
 {
-    /// <summary>Whether it responds to the leader.</summary>
     public bool Responds { get; init; } = true;
 
     /// <summary>Whether it gets what it lacks, has a sound disk, and can connect to the leader.</summary>
@@ -15,7 +14,6 @@ internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Ma
     /// <summary>Whether its link to the leader is short.</summary>
     public bool IsNear { get; init; } = true;
 
-    /// <summary>Whether the leader is sending it a snapshot.</summary>
     public bool GetsSnapshot { get; init; }
 }
 
@@ -51,7 +49,6 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
         }
     }
 
-    /// <param name="members">The followers and the replicas.</param>
     /// <param name="configuration">The index of the entry that lists them.</param>
     public void Update(IReadOnlyList<FeedView> members, long configuration, TimeSpan now)
     {

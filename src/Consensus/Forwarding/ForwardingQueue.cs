@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// and a frame is one message with several batches. Batches that arrive while a frame is in flight share the next one.
 /// If the leader is far away, <see cref="Pacing"/> lets several frames be in flight.
 /// </summary>
-/// <param name="link">The connection to the leader.</param>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
 /// <param name="maxAge">
 /// How long writes whose callers have given up may be in flight before the link counts as clogged. Large batches are

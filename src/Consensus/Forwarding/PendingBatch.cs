@@ -39,7 +39,6 @@ internal sealed class PendingBatch(ProposalBatch batch)
         }
     }
 
-    /// <summary>Completes the batch with the same result for each transaction.</summary>
     public void CompleteAll(Proposal response) =>
         TrySetResult([.. Enumerable.Repeat(response, batch.Transactions.Count)]);
 }

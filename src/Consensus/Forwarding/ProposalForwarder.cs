@@ -18,9 +18,6 @@ internal sealed class ProposalForwarder(
     private ForwardingQueue? _queue;
 
     /// <summary>Has the leader propose a batch.</summary>
-    /// <param name="leader">The leader, as far as this node knows.</param>
-    /// <param name="batch">The transactions.</param>
-    /// <param name="cancellation">Ends the wait.</param>
     /// <returns>
     /// A result for each transaction, in order. Null when the batch can't be forwarded like this: nothing was then
     /// proposed, and the caller may forward the request itself.

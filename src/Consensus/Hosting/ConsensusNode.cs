@@ -29,7 +29,6 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     /// <summary>Creates a node from its storage.</summary>
     /// <param name="storage">The node's rows, log, term and vote; the caller disposes them after the node.</param>
-    /// <param name="loggers">For the node's log lines.</param>
     /// <param name="time">The clock; the system's when null.</param>
     /// <param name="stop">
     /// Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.

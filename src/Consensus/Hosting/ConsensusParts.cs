@@ -191,7 +191,6 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public PeerServer Server { get; }
 
-    /// <summary>Starts to follow, and to take part in elections.</summary>
     public async Task StartAsync(CancellationToken token)
     {
         await Core.StartAsync(() => Server.Open(_service), token);
@@ -264,7 +263,6 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             AdoptLineage = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
         };
 
-    /// <summary>Creates the part that receives a leader's snapshot, and the part that installs it.</summary>
     private SnapshotReceiver CreateSnapshotReceiver(
         ConsensusOptions options,
         NodeStorage storage,

@@ -12,10 +12,6 @@ internal static class FollowerLags
     /// <summary>Only commands have a timestamp. The search for one skips at most this many other entries.</summary>
     private const int MaxSkipped = 8;
 
-    /// <summary>How far a member is behind.</summary>
-    /// <param name="member">Its id.</param>
-    /// <param name="match">The last index on its disk.</param>
-    /// <param name="now">The time.</param>
     public static FollowerLag Of(string member, long match, IRaftLog log, DateTimeOffset now)
     {
         var last = log.LastIndex;

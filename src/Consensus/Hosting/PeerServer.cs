@@ -58,7 +58,6 @@ internal sealed partial class PeerServer(
         }
     }
 
-    /// <summary>Serves one connection to its end.</summary>
     public async Task ServeAsync(ConnectionContext connection)
     {
         try

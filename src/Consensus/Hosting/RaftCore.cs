@@ -29,17 +29,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
     // Counts the voters that this node can reach, while it wants to take over because of its priority.
     private readonly VoterReach _reach;
 
-    // Tells a removed member of its removal.
     private readonly RemovalNotices _notices;
 
     // Does the leader's automatic work on the members, such as promoting a learner.
     private readonly MembershipManager _membershipManager;
 
-    /// <param name="storage">The node's disk.</param>
     /// <param name="linkTo">Creates the link to another member. It is first called when the core starts.</param>
     /// <param name="random">Returns random numbers from 0 up to 1.</param>
     /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line.</param>
-    /// <param name="loggers">For the log lines.</param>
     /// <remarks>
     /// Each component depends only on those created before it. Calls in the other direction are callbacks, set at the
     /// end.
@@ -278,7 +275,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Creates the snapshot sender for a member; null where the log is never compacted.</summary>
     public Func<Member, IPeerLink, SnapshotSender>? SnapshotSenderFactory { get; set; }
 
-    /// <summary>How far the log is committed, and how far it is applied.</summary>
     public CommitProgress Progress { get; }
 
     public PeerTable Peers { get; }
@@ -288,13 +284,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public RaftNode Raft { get; }
 
-    /// <summary>The leader as this node knows it.</summary>
     public KnownLeader KnownLeader { get; }
 
     /// <summary>Refills this node from the others after it has lost its data.</summary>
     public Rebuild Rebuild { get; }
 
-    /// <summary>Replicates the log while this node leads.</summary>
     public Replicator Replicator { get; }
 
     public Feeder Feeder { get; }
@@ -303,12 +297,10 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public ClusterReadIndex ReadIndex { get; }
 
-    /// <summary>Sets and raises the cluster's state version.</summary>
     public StateVersionGate Versions { get; }
 
     public Proposer Proposer { get; }
 
-    /// <summary>Compares this node's state hash with the leader's.</summary>
     public StateComparison StateComparison { get; }
 
     /// <summary>When this node last heard from a leader, for the election timeout.</summary>
@@ -364,7 +356,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     /// <summary>Starts to follow, and to take part in elections.</summary>
     /// <param name="listen">Starts to accept the other nodes' requests, before this node sends its own.</param>
-    /// <param name="token">Cancels the start.</param>
     public async Task StartAsync(Action listen, CancellationToken token)
     {
         // The only voter leads without an election. A node that is being rebuilt must not, because it always has peers,
@@ -387,7 +378,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     /// <summary>Stops following and leading.</summary>
     /// <param name="close">Stops accepting the other nodes' requests, once this node no longer campaigns.</param>
-    /// <param name="token">Cancels the stop.</param>
     public async Task StopAsync(Action close, CancellationToken token)
     {
         await StopElectionsAsync();

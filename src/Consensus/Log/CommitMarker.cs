@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Consensus.Log;
 /// A small file beside the log's folder that records the index and the term of a committed entry. It is not synced,
 /// because an older value is still true.
 /// </summary>
-/// <param name="folder">The data folder.</param>
 /// <remarks>
 /// At startup, a node otherwise knows only from its rows how far the log was committed, and a crash loses the rows that
 /// were in memory. For example, entry 100 was committed, and the rows on disk end at 90. If a majority then returns
@@ -15,7 +14,6 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </remarks>
 internal sealed class CommitMarker(IDisk disk, string folder)
 {
-    /// <summary>Its name in the data folder.</summary>
     public const string FileName = "log.committed";
 
     /// <summary>The file's length: the entry's index, its term, and a checksum.</summary>

@@ -8,7 +8,6 @@ internal static class DiskReader
 
     /// <summary>Reads entries until the payloads would exceed the budget.</summary>
     /// <param name="segment">The segment, kept open by the caller.</param>
-    /// <param name="first">The first record's index.</param>
     /// <param name="offsets">Where the records are, of consecutive indexes.</param>
     /// <param name="end">Where the last one ends at the latest.</param>
     /// <param name="budget">The payload bytes that may still be read. It is reduced by what was read.</param>

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>The kinds of log entries.</summary>
 public enum LogEntryKind : byte
 {
     /// <summary>A batch of transactions for the state machine.</summary>
@@ -16,7 +15,6 @@ public enum LogEntryKind : byte
 /// <summary>One entry of the log.</summary>
 /// <param name="Index">Its index: 1 for the first.</param>
 /// <param name="Term">The term of the leader that made it: at least 1, never less than its predecessor's.</param>
-/// <param name="Kind">What it is.</param>
 /// <param name="Payload">Its content. Valid for as long as it is referenced (never a pooled buffer).</param>
 public readonly record struct LogEntry(long Index, long Term, LogEntryKind Kind, ReadOnlyMemory<byte> Payload);
 
@@ -51,7 +49,6 @@ public interface IRaftLog : IAsyncDisposable
     long? TermAt(long index);
 
     /// <summary>Appends a leader's own entry.</summary>
-    /// <param name="kind">What the entry is.</param>
     /// <param name="payload">The content. The log keeps it without copying, so it must never change again.</param>
     /// <returns>Its index.</returns>
     long Append(long term, LogEntryKind kind, ReadOnlyMemory<byte> payload);

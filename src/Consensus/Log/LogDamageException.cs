@@ -4,10 +4,8 @@ namespace RaftCluster.Node.Consensus.Log;
 internal class LogDamageException : Exception
 {
     /// <summary>Describes damage.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="offset">Where in it, in bytes.</param>
     /// <param name="index">The first index that can't be trusted; null when the damage is not to an entry.</param>
-    /// <param name="what">What is wrong, in a few words.</param>
     public LogDamageException(string path, long offset, long? index, string what)
         : this(
             path,
@@ -33,7 +31,6 @@ internal class LogDamageException : Exception
 }
 
 /// <summary>There is no log in the data folder of a node that had one.</summary>
-/// <param name="data">The data folder.</param>
 internal sealed class LogGoneException(string data)
     : LogDamageException(
         System.IO.Path.Combine(data, LogFolder.Name),
@@ -41,7 +38,6 @@ internal sealed class LogGoneException(string data)
         $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder"
     )
 {
-    /// <summary>The message for a missing log.</summary>
     public static string Describe(string data) =>
         $"{System.IO.Path.Combine(data, LogFolder.Name)} is empty or gone, though this node had a log: "
         + $"is its disk mounted?";
@@ -50,7 +46,6 @@ internal sealed class LogGoneException(string data)
 /// <summary>
 /// The file was written by a newer version. It is intact and must not be treated as damaged, so it stays where it is.
 /// </summary>
-/// <param name="path">The file.</param>
 /// <param name="offset">Where in it, in bytes.</param>
 /// <param name="what">The content that this version can't read, in a few words.</param>
 internal sealed class NewerFormatException(string path, long offset, string what)

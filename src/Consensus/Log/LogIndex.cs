@@ -84,7 +84,6 @@ internal sealed class LogIndex
         return null;
     }
 
-    /// <summary>Removes and returns all segments.</summary>
     public IReadOnlyList<Segment> RemoveAll()
     {
         Segment[] removed = [.. _segments];
@@ -110,7 +109,6 @@ internal sealed class LogIndex
         return 0;
     }
 
-    /// <summary>How many bytes the records from <paramref name="index"/> on take.</summary>
     public long BytesFrom(long index)
     {
         var bytes = 0L;
@@ -130,7 +128,6 @@ internal sealed class LogIndex
         return bytes;
     }
 
-    /// <summary>Whether <see cref="RemoveBefore"/> would remove anything.</summary>
     public bool HasBefore(long index) => CountBefore(index) > 0;
 
     /// <summary>

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Consensus.Log;
 public abstract record LogFinding(string File, long Offset)
 {
     /// <summary>A segment begins.</summary>
-    /// <param name="Sequence">The segment's number.</param>
     /// <param name="BaseIndex">The log's last index when the segment began.</param>
     /// <param name="IsReset">
     /// Whether the log was reset here after a snapshot, which makes all earlier segments void.
@@ -23,7 +22,6 @@ public abstract record LogFinding(string File, long Offset)
     public sealed record Void(string File, string Since) : LogFinding(File, 0);
 
     /// <summary>An intact record.</summary>
-    /// <param name="Offset">Where it begins.</param>
     /// <param name="Entry">The entry, which replaces all entries at and after its index.</param>
     /// <param name="PreviousTerm">The term of the entry before it.</param>
     /// <param name="Synced">
@@ -33,16 +31,12 @@ public abstract record LogFinding(string File, long Offset)
         : LogFinding(File, Offset);
 
     /// <summary>A marker that says that everything before it was synced.</summary>
-    /// <param name="Offset">Where it is.</param>
     public sealed record Marked(string File, long Offset) : LogFinding(File, Offset);
 
     /// <summary>What a crash left of a batch that was never reported as synced.</summary>
-    /// <param name="Offset">Where it begins.</param>
     public sealed record Torn(string File, long Offset) : LogFinding(File, Offset);
 
     /// <summary>Damaged data. The rest of the file is not read.</summary>
-    /// <param name="Offset">Where it begins.</param>
-    /// <param name="What">What is wrong.</param>
     public sealed record Damaged(string File, long Offset, string What) : LogFinding(File, Offset);
 }
 

@@ -8,9 +8,6 @@ internal static class LogOpening
     private const int CopyBytes = 1 << 20;
 
     /// <summary>Makes sure that what was read is on the disk, and finds the segment in which to continue.</summary>
-    /// <param name="recovered">What was read.</param>
-    /// <param name="factory">Makes segments.</param>
-    /// <param name="options">How the log is used.</param>
     /// <param name="mayBeGone">
     /// Whether a log without segments is expected although this node has voted: it was set aside.
     /// </param>

@@ -12,17 +12,13 @@ namespace RaftCluster.Node.Consensus.Log;
 /// <param name="Synced">
 /// Everything in this segment before this offset was on the disk when this record was written.
 /// </param>
-/// <param name="Kind">A <see cref="LogEntryKind"/>, or <see cref="Mark"/>.</param>
 /// <param name="Index">The entry's index. The entry replaces all entries at and after it.</param>
-/// <param name="PreviousTerm">The term of the entry before it.</param>
 internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, long Index, long Term, long PreviousTerm)
 {
     public const int HeaderBytes = 48;
 
-    /// <summary>Where in a header the kind is.</summary>
     public const int KindAt = 20;
 
-    /// <summary>The longest payload.</summary>
     public const int MaximumLength = 1 << 30;
 
     /// <summary>
@@ -40,7 +36,6 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
     private const int TermAt = 32;
     private const int PreviousTermAt = 40;
 
-    /// <summary>The record's size in the file.</summary>
     public int Size => SizeOf(Length);
 
     /// <summary>The size of a record with a payload of this length, rounded up to a multiple of 8.</summary>

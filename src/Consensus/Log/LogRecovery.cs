@@ -17,10 +17,8 @@ internal sealed class LogRecovery
         _folder = folder;
     }
 
-    /// <summary>Where every entry is.</summary>
     public LogIndex Index { get; } = new();
 
-    /// <summary>The terms of all entries.</summary>
     public TermIndex Terms { get; private set; } = new(floor: 0, floorTerm: 0);
 
     /// <summary>The segments before the last reset of the log, oldest first. They are to be removed.</summary>

@@ -32,7 +32,6 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         _bytes += entry.Payload.Length + Overhead;
     }
 
-    /// <summary>Removes the entries from this index on.</summary>
     public void TruncateFrom(long index)
     {
         while (_count > 0 && First + _count > index)
@@ -52,7 +51,6 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         }
     }
 
-    /// <summary>Removes the entries below this index.</summary>
     public void DropBefore(long index)
     {
         while (_count > 0 && First < index)

@@ -28,8 +28,6 @@ internal sealed class SegmentFactory(
 
     /// <summary>Creates the segment after <paramref name="previous"/>, durably.</summary>
     /// <param name="previous">The segment before it, all of whose records are synced; null for the first.</param>
-    /// <param name="baseIndex">The log's last index.</param>
-    /// <param name="baseTerm">The log's last term.</param>
     /// <param name="previousEnd">Where the records of <paramref name="previous"/> end.</param>
     /// <param name="recordBytes">
     /// The space needed for records, even if it exceeds <see cref="SegmentedLogOptions.SegmentBytes"/>.

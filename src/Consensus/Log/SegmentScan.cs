@@ -16,8 +16,6 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
     private readonly FileWindow _window = new(file);
 
     /// <summary>Reads the record at <paramref name="offset"/>.</summary>
-    /// <param name="offset">Where it begins.</param>
-    /// <param name="record">Its header.</param>
     /// <returns>Whether a whole and intact record is there.</returns>
     public bool TryRead(long offset, out LogRecord record)
     {
@@ -61,7 +59,6 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
     }
 }
 
-/// <summary>What follows the last good record.</summary>
 internal enum TailKind
 {
     /// <summary>Nothing but zeros up to the end of the file.</summary>

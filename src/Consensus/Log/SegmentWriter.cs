@@ -38,11 +38,8 @@ internal sealed class SegmentWriter
     // The bytes written since the last call of Sync.
     private long _unreportedBytes;
 
-    /// <param name="factory">Makes segments.</param>
     /// <param name="active">The segment to continue in.</param>
     /// <param name="end">Where its records end; everything before is on the disk.</param>
-    /// <param name="lastIndex">The log's last index.</param>
-    /// <param name="lastTerm">The log's last term.</param>
     /// <param name="options">
     /// Supplies the callback for the duration and size of each sync, and the file that records how far the log is
     /// synced.
@@ -105,7 +102,6 @@ internal sealed class SegmentWriter
         return location;
     }
 
-    /// <summary>Puts everything on the disk.</summary>
     public void Sync()
     {
         var started = Stopwatch.GetTimestamp();

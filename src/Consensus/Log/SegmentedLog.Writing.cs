@@ -195,7 +195,6 @@ public sealed partial class SegmentedLog
     }
 
     /// <summary>Waits for something to do and takes all of it.</summary>
-    /// <param name="work">What is to be done.</param>
     /// <param name="reset">A reset to perform before the batch is written; null for none.</param>
     /// <returns>False when everything is done and the log is to be closed.</returns>
     private bool TakeBatch(out Work work, out PendingReset? reset)
@@ -360,7 +359,6 @@ public sealed partial class SegmentedLog
 
     private enum Work
     {
-        /// <summary>Write the pending entries.</summary>
         Write,
 
         /// <summary>Write the mark that says that the last sync succeeded.</summary>

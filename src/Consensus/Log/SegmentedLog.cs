@@ -70,7 +70,6 @@ public sealed partial class SegmentedLog : IRaftLog
     /// <param name="folder">
     /// The folder, made when it is missing; also the <see cref="VoteStore"/>'s, which is opened first.
     /// </param>
-    /// <param name="options">How to use disk and memory.</param>
     /// <param name="fatal">
     /// Called at most once, with an <see cref="ExitCode"/> and a line that names file, offset and error, when the disk
     /// fails or what is on it is damaged. Default: <see cref="FailStop.Now"/>. When it returns, every later call throws

@@ -1,9 +1,7 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>How a <see cref="SegmentedLog"/> uses disk and memory.</summary>
 public sealed record SegmentedLogOptions
 {
-    /// <summary>The minimum size of a segment.</summary>
     public const int MinimumSegmentBytes = 8192;
 
     /// <summary>

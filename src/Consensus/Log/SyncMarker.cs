@@ -14,14 +14,12 @@ internal readonly record struct SyncedUpTo(long Sequence, ulong Salt, long End);
 /// copy of a log, looks like one that was never longer; this file reveals the difference. It is not synced itself, so
 /// it does not slow a sync. It may be older than the log, but never newer.
 /// </summary>
-/// <param name="folder">The data folder.</param>
 /// <param name="applies">
 /// Whether the marker applies to the current log. It does not while the node is being rebuilt from the others: the
 /// marker then describes the log that was lost.
 /// </param>
 internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) : IDisposable
 {
-    /// <summary>Its name in the data folder.</summary>
     public const string FileName = "log.synced";
 
     private const int Version = 1;
@@ -102,8 +100,6 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
     }
 
     /// <summary>Checks that a recovered log reaches as far as the marker says.</summary>
-    /// <param name="last">Its last segment.</param>
-    /// <param name="index">Its last index.</param>
     /// <exception cref="LogDamageException">The log has lost its end, or is a different log.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>
     public void Check(Segment last, long index)

@@ -11,7 +11,6 @@ internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
 {
     private ManualResetValueTaskSourceCore<bool> _core;
 
-    /// <summary>The index waited for.</summary>
     public long Target { get; set; }
 
     /// <summary>
@@ -51,7 +50,6 @@ internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
     ) => _core.OnCompleted(continuation, state, token, flags);
 }
 
-/// <summary>A pool of idle waiters.</summary>
 internal sealed class SyncWaiterPool
 {
     private const int MaxIdle = 1024;

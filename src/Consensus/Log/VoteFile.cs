@@ -76,7 +76,6 @@ internal static class VoteFile
             );
     }
 
-    /// <summary>Reads both copies of an open file.</summary>
     public static (Vote? First, Vote? Second) ReadCopies(IDiskFile file)
     {
         var bytes = new byte[Bytes];

@@ -10,8 +10,6 @@ namespace RaftCluster.Node.Consensus.Members;
 /// node's disk is low or slow. It collects what the leader knows of the voters, <see cref="HandOverRules"/> choose the
 /// successor, and this class starts the transfer.
 /// </summary>
-/// <param name="health">Tells which members respond, and which are caught up.</param>
-/// <param name="persistent">Knows the term in which this node leads.</param>
 /// <param name="now">Returns the time since the node's start.</param>
 internal sealed partial class AutomaticHandOver(
     ConsensusOptions options,

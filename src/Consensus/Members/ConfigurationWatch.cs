@@ -76,7 +76,6 @@ internal sealed class ConfigurationWatch(
         }
     }
 
-    /// <summary>Records the commit index that a leader has sent.</summary>
     public void RecordLeaderCommit(long index) => Volatile.Write(ref _leaderCommit, index);
 
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
@@ -104,7 +103,6 @@ internal sealed class ConfigurationWatch(
     /// </summary>
     /// <param name="termOfCommit">The term of that entry; null when the log no longer knows it.</param>
     /// <param name="leaderCommit">The commit index that a leader has sent last.</param>
-    /// <param name="term">The current term.</param>
     internal static bool HasCaughtUp(long commitIndex, long? termOfCommit, long leaderCommit, long term) =>
         commitIndex >= leaderCommit && termOfCommit == term;
 }

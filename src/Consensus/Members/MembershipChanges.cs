@@ -15,16 +15,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <see cref="MembershipRules"/> decide whether a change is allowed, and <see cref="ReplicaGate"/> delays it until the
 /// tables without a leader are ready.
 /// </summary>
-/// <param name="self">This node's name.</param>
-/// <param name="raft">The Raft library's node.</param>
-/// <param name="replicator">Replicates the log while this node leads.</param>
-/// <param name="persistent">Knows the term in which this node leads.</param>
-/// <param name="progress">How far the log is committed and applied.</param>
-/// <param name="configurations">The lists of members that the log has.</param>
-/// <param name="peers">The connections to the other members.</param>
-/// <param name="rules">Decide which changes are allowed.</param>
 /// <param name="adopt">Makes the library use a configuration; the newest in the log when null.</param>
-/// <param name="handOver">Hands the leadership over.</param>
 /// <param name="stateVersion">The newest entry format that this node can apply.</param>
 /// <param name="settleTime">How long a leader may need to learn the current state of all members.</param>
 internal sealed partial class MembershipChanges(
@@ -93,7 +84,6 @@ internal sealed partial class MembershipChanges(
     }
 
     /// <summary>Makes a change, or returns the reason why not.</summary>
-    /// <param name="change">The requested change.</param>
     /// <param name="cancellation">Ends the wait for its commit: the response is then unknown.</param>
     /// <remarks>
     /// The replicas may take hours to get ready, while the caller retries, and may need another membership change
@@ -148,7 +138,6 @@ internal sealed partial class MembershipChanges(
         }
     }
 
-    /// <summary>Called when this node was elected.</summary>
     public void OnElected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
 
     private MemberHealth HealthOf(string id, long term)

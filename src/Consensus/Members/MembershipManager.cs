@@ -33,7 +33,6 @@ internal sealed partial class MembershipManager(
     private readonly Dictionary<string, (long At, long Last)> _caughtUpSince = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Starts the background tasks.</summary>
     public void Start() =>
         _running = Task.WhenAll(
             BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),

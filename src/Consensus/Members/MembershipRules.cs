@@ -23,9 +23,6 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
 
 /// <summary>What a leader knows when it decides on a membership change.</summary>
 /// <param name="Current">The newest configuration in its log.</param>
-/// <param name="IsCommitted">Whether that is committed.</param>
-/// <param name="Leader">The leader's own name.</param>
-/// <param name="HealthOf">How it sees the others.</param>
 internal sealed record MembershipView(
     ClusterConfiguration Current,
     bool IsCommitted,
@@ -41,7 +38,6 @@ internal sealed record MembershipView(
     /// </summary>
     public Func<string, int> StateVersionOf { get; init; } = static _ => 0;
 
-    /// <summary>How long this node has led.</summary>
     public TimeSpan LedFor { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>
@@ -58,12 +54,10 @@ internal sealed record MembershipView(
     public int CommonStateVersion => Awaited.Min(member => StateVersionOf(member.Id));
 }
 
-/// <summary>The decision on a requested change.</summary>
 internal abstract record MembershipDecision
 {
     private MembershipDecision() { }
 
-    /// <summary>This configuration is to be proposed.</summary>
     public sealed record Propose(ClusterConfiguration Next) : MembershipDecision;
 
     /// <summary>The change is already in effect.</summary>
@@ -72,7 +66,6 @@ internal abstract record MembershipDecision
     /// <summary>The leader would lose its own vote, so another node must lead first and make the change.</summary>
     public sealed record HandOverFirst : MembershipDecision;
 
-    /// <summary>The change is rejected.</summary>
     public sealed record Reject(MembershipRejection Reason, string Detail) : MembershipDecision;
 }
 
@@ -292,7 +285,6 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             ? DecideVoterChange(view, gone, view.Current.Without(gone.Id))
             : new MembershipDecision.Propose(view.Current.Without(gone.Id));
 
-    /// <summary>Returns the member with the fields that the request sets.</summary>
     private static ConfiguredMember WithChanges(ConfiguredMember old, MemberChange.Alter alter)
     {
         var member = old.Member with { Url = alter.Url ?? old.Member.Url, Peer = alter.Peer ?? old.Member.Peer };

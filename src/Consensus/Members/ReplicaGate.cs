@@ -40,10 +40,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     public Func<PeerAddress, Task<bool>> IsListening { get; init; } = IsListeningAsync;
 
     /// <summary>Waits, a few seconds at most, until the replicas are ready for a change.</summary>
-    /// <param name="change">The requested change.</param>
     /// <param name="next">The resulting configuration.</param>
-    /// <param name="view">What the leader knows at the moment.</param>
-    /// <param name="cancellation">Ends the wait.</param>
     public async ValueTask<ReplicaVerdict> WaitUntilReadyAsync(
         MemberChange change,
         ClusterConfiguration next,

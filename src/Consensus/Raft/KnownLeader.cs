@@ -19,7 +19,6 @@ internal sealed class KnownLeader
         Watch = new LeaderWatch(() => Leader);
     }
 
-    /// <summary>Waits for changes.</summary>
     public LeaderWatch Watch { get; }
 
     /// <summary>The term in which this node leads and has committed an entry; 0 when it does not lead.</summary>

@@ -4,7 +4,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// Cancels the waits for a former leader's responses when another leader is known, because those responses may never
 /// come.
 /// </summary>
-/// <param name="leader">Who leads now, as far as this node knows.</param>
 internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
 {
     /// <summary>

@@ -4,7 +4,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// Lets callers wait for a leader, or for a change of leader. Consensus calls <see cref="Refresh"/> whenever the leader
 /// may have changed.
 /// </summary>
-/// <param name="leader">Who leads now, as far as this node knows.</param>
 internal sealed class LeaderWatch(Func<Member?> leader)
 {
     private readonly Func<Member?> _leader = leader;

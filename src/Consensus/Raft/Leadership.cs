@@ -13,9 +13,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </summary>
 /// <param name="isOver">Whether the term has risen or the node has withdrawn, before the library steps down.</param>
 /// <param name="state">Returns this node's state hash, which the members compare with their own.</param>
-/// <param name="progress">How far it is committed.</param>
-/// <param name="quorum">Decides what a majority is.</param>
-/// <param name="peers">The members.</param>
 /// <param name="ended">Cancelled when this node steps down.</param>
 internal sealed class Leadership(
     long term,

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// A cluster member as the Raft library (DotNext) sees it: this node itself, or a remote node behind a link. It sends
 /// the member requests, and records what the replies say about its health.
 /// </summary>
-/// <param name="member">Its name and addresses.</param>
 /// <param name="link">The connections to it; null for this node itself.</param>
 /// <remarks>
 /// The library's own calls, the explicit interface methods, send nothing: this project sends the real requests, through
@@ -293,7 +292,6 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     /// </summary>
     void IDisposable.Dispose() { }
 
-    /// <summary>Closes the connections.</summary>
     public void Close()
     {
         _isClosed = true;

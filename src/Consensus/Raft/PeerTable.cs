@@ -25,22 +25,17 @@ internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null)
     /// <summary>All members, voters and learners, this node among them.</summary>
     public ImmutableArray<PeerMember> All => _peers.All;
 
-    /// <summary>The members that vote.</summary>
     public ImmutableArray<PeerMember> Voters => _peers.Voters;
 
-    /// <summary>Their names.</summary>
     public string[] VoterNames => _peers.VoterNames;
 
-    /// <summary>The read replicas.</summary>
     public ImmutableArray<PeerMember> Replicas => _peers.Replicas;
 
     /// <summary>This node; null when it is no member.</summary>
     public PeerMember? Local => _peers.Local;
 
-    /// <summary>Whether this node has a vote.</summary>
     public bool LocalVotes => _peers.LocalVotes;
 
-    /// <summary>The voters other than this node.</summary>
     public ImmutableArray<PeerMember> Others => _peers.Others;
 
     public int Count => Voters.Length;
@@ -148,7 +143,6 @@ internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null)
         return peer;
     }
 
-    /// <summary>All members, the voters among them, and this node.</summary>
     internal sealed record Peers(ImmutableArray<PeerMember> All, ImmutableArray<PeerMember> Voters, PeerMember? Local)
     {
         /// <summary>The voters other than this node. Cached, because each response reads it.</summary>
@@ -156,10 +150,8 @@ internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null)
 
         public ImmutableArray<PeerMember> Replicas { get; init; } = [];
 
-        /// <summary>The names of the voters.</summary>
         public string[] VoterNames { get; } = [.. Voters.Select(voter => voter.Member.Id)];
 
-        /// <summary>Whether this node is a voter.</summary>
         public bool LocalVotes { get; } = Local is not null && Voters.Contains(Local);
     }
 }

@@ -108,8 +108,6 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Records the candidate for the duration of one vote call into the library. Votes are stored by the candidate's
     /// name, because its address, by which the library knows it, may pass to another node.
     /// </summary>
-    /// <param name="candidate">Its name.</param>
-    /// <param name="term">The term in which it campaigns.</param>
     /// <param name="last">The last entry of its log.</param>
     public void SetCandidate(string candidate, long term, LogPosition last) =>
         _candidateRequest.Value = new CandidateRequest(Encoding.UTF8.GetBytes(candidate), term, last);
@@ -120,7 +118,6 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// </summary>
     public Action? OnElectionVoid { get; set; }
 
-    /// <summary>Whether this node was elected in the current term.</summary>
     private bool IsElected => LeaderTerm > 0 && LeaderTerm == _votes.Term;
 
     /// <summary>Whether this node stands, or stood, for election in the current term.</summary>

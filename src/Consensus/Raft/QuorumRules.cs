@@ -16,7 +16,6 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
     // The term of the votes in _granted. A vote of a later term discards them, and one of an earlier term is ignored.
     private long _votesTerm;
 
-    /// <summary>Records a member's vote for this node.</summary>
     public void RecordVote(long term, string voter)
     {
         lock (_gate)
@@ -49,7 +48,6 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
     /// The highest index that a majority has on disk, or will have once this node's own sync is done. Only entries of
     /// this leader's term are counted.
     /// </summary>
-    /// <param name="term">The term in which this node leads.</param>
     /// <param name="index">The last index to consider.</param>
     /// <returns>At most <paramref name="index"/>; 0 for nothing.</returns>
     public long Committable(long term, long index)
@@ -61,8 +59,6 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
     }
 
     /// <summary>The highest value that a majority of the voters have reached.</summary>
-    /// <param name="own">This node's value.</param>
-    /// <param name="term">The term in which it leads.</param>
     /// <param name="valueOf">Returns another voter's value. One without a stream has 0.</param>
     public long ReachedByMajority(long own, long term, Func<AppendStream, long> valueOf)
     {

@@ -103,7 +103,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>Whether this node has withdrawn since it was last elected.</summary>
     public bool HasAbandoned => AuditTrail is PersistentLog log && log.LeaderTerm == Volatile.Read(ref _abandonedTerm);
 
-    /// <summary>This node's current term.</summary>
     public long Term => AuditTrail.Term;
 
     /// <summary>
@@ -144,7 +143,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// Replaces the library's members with the voters of a configuration. A node without a vote is not in that list; it
     /// follows, and does not campaign.
     /// </summary>
-    /// <param name="configuration">Who the members are from now on.</param>
     /// <param name="mayCampaign">Whether this node may stand for election, if it has a vote.</param>
     public async Task AdoptAsync(ClusterConfiguration configuration, Func<bool> mayCampaign)
     {
@@ -193,7 +191,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         await RevertToNormalModeAsync(CancellationToken.None);
     }
 
-    /// <summary>Handles a leader's entries or heartbeat.</summary>
     public async ValueTask<Result<ReplicationStatus>> OnAppendAsync(
         string leader,
         long term,
@@ -249,7 +246,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>Blocks leaders' requests until the result is disposed.</summary>
     public ValueTask<AsyncLock.Holder> HoldAppendsAsync() => _appends.AcquireAsync();
 
-    /// <summary>Handles a candidate's request for this node's vote.</summary>
     public async ValueTask<Result<bool>> OnVoteAsync(
         string candidate,
         long term,

@@ -10,8 +10,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// trigger the heartbeats (<see cref="OnRound"/>). The work is done by a <see cref="Leadership"/>, which this class
 /// creates for each term in which the library lets this node lead.
 /// </summary>
-/// <param name="raft">The library's node.</param>
-/// <param name="persistent">Knows the term in which this node was elected.</param>
 /// <param name="create">Creates the leadership of a term, with the token that ends it.</param>
 internal sealed class Replicator(
     RaftNode raft,

@@ -25,11 +25,9 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     private long? _warnedAt;
     private long? _lastSlowSampleAt;
 
-    /// <summary>The recent round trips.</summary>
     public LatencyWindow Recent { get; } = new();
 
     /// <summary>Records the duration of a heartbeat or a pre-vote that got a response or timed out.</summary>
-    /// <param name="took">The time.</param>
     /// <param name="isUsual">
     /// Whether it is a heartbeat that got a response. The other cases are rare, and count only if they stay slow.
     /// </param>

@@ -13,7 +13,6 @@ internal sealed class VoterMatches
     private readonly Lock _change = new();
     private MatchState _state = new(term: 0, others: []);
 
-    /// <summary>Follows the match indexes of the current other voters.</summary>
     public VoterMatches(PeerTable peers, Func<long> currentTerm)
     {
         _others = () => peers.Others;
@@ -22,7 +21,6 @@ internal sealed class VoterMatches
         Refresh();
     }
 
-    /// <summary>Follows the match indexes of these members.</summary>
     public VoterMatches(IEnumerable<PeerMember> others, Func<long> currentTerm)
     {
         ImmutableArray<PeerMember> fixedOthers = [.. others];
@@ -113,7 +111,6 @@ internal sealed class VoterMatches
         /// <summary>The lowest match index of these voters.</summary>
         public ProgressGate MinMatch { get; } = new(0);
 
-        /// <summary>Whether a newer state has replaced this one.</summary>
         public bool IsReplaced => _isReplaced;
 
         /// <summary>Marks the state as replaced, and wakes all its waiters.</summary>

@@ -29,7 +29,6 @@ internal sealed class AsideLogs(IDisk disk, string data)
                 .Select(name => Path.Combine(data, name)),
         ];
 
-    /// <summary>Whether the log in use has segments, and its vote file.</summary>
     public bool HasLogAndVote =>
         !LogFolder.IsGone(disk, data)
         && disk.List(InUse).Contains(LogFolder.Vote)

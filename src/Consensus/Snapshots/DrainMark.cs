@@ -6,15 +6,12 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// A small file in the data folder that exists while an operator has drained this node for maintenance. A drained node
 /// leads only if no other can. The file keeps it drained across a restart.
 /// </summary>
-/// <param name="data">The data folder.</param>
 internal sealed class DrainMark(IDisk disk, string data)
 {
-    /// <summary>Its name in the data folder.</summary>
     public const string FileName = "drained";
 
     private readonly string _path = Path.Combine(data, FileName);
 
-    /// <summary>Whether the file exists.</summary>
     public bool IsSet => SmallFile.Read(disk, _path) is not null;
 
     /// <summary>Creates or removes the file, durably.</summary>

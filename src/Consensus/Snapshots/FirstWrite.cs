@@ -98,7 +98,6 @@ internal sealed class FirstWrite
     /// but may not know yet that they are committed.
     /// </remarks>
     /// <param name="other">What the other node knows.</param>
-    /// <param name="applied">This node's applied position.</param>
     public bool LacksWritesOf(Lineage other, AppliedPosition applied)
     {
         if (!other.HasWrites || LineageAt(applied).HasWrites)

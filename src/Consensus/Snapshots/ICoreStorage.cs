@@ -5,18 +5,14 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
-/// <summary>What the core of consensus needs from a node's storage.</summary>
 internal interface ICoreStorage
 {
     IRaftLog Log { get; }
 
-    /// <summary>The term and the vote.</summary>
     IVoteStore Votes { get; }
 
-    /// <summary>The lists of members.</summary>
     ConfigurationStore Configurations { get; }
 
-    /// <summary>The position up to which the rows are applied.</summary>
     AppliedPosition Applied { get; }
 
     /// <summary>Whether the folder was empty and the node has not caught up since: it may have lost its disk.</summary>

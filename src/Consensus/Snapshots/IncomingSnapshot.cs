@@ -33,7 +33,6 @@ internal sealed class IncomingSnapshot : IDisposable
     /// <summary>The next offset to receive in that file.</summary>
     public long Offset { get; private set; }
 
-    /// <summary>How many bytes are here.</summary>
     public long Received => Manifest.BytesBefore(File, Offset);
 
     /// <summary>Whether all of it is here, and on the disk.</summary>

@@ -34,7 +34,6 @@ internal sealed partial class LogCompactor(
     private long _keptAnyway;
     private long _droppedBefore;
 
-    /// <summary>Starts the background task.</summary>
     public void Start() =>
         _running = BackgroundTasks.RunAsync("log compaction", OnFailure.EndNode, _ => RunAsync(), _stopping.Token);
 

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 public sealed partial class NodeStorage
 {
     /// <summary>Records that the rows are damaged, so that the next start replaces them.</summary>
-    /// <param name="reason">What is damaged, and where.</param>
     /// <returns>The message with which to exit.</returns>
     public string RecordDamage(string reason)
     {

@@ -185,8 +185,6 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
     }
 
     /// <summary>Stores the configuration in the data folder of a node that joins a cluster.</summary>
-    /// <param name="data">The folder.</param>
-    /// <param name="committed">The configuration it was given.</param>
     /// <param name="stop">Ends the process when the disk fails; <see cref="FailStop.Now"/> when null.</param>
     public static void Join(string data, ConfigurationAt committed, Action<int, string>? stop = null)
     {

@@ -89,7 +89,6 @@ internal sealed class SnapshotCache(
         return copy;
     }
 
-    /// <summary>Ends a use of a copy.</summary>
     public void Return(CachedSnapshot copy)
     {
         lock (_gate)
@@ -198,7 +197,6 @@ internal sealed class SnapshotCache(
     }
 }
 
-/// <summary>A copy of the rows in a <see cref="SnapshotCache"/>.</summary>
 internal sealed class CachedSnapshot(string folder, SnapshotManifest manifest, long madeAt)
 {
     public string Folder => folder;

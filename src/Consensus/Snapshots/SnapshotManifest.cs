@@ -12,7 +12,6 @@ internal readonly record struct SnapshotFile(string Name, long Length);
 
 /// <summary>Describes a snapshot: its files, and its position in the log. A leader sends it before the files.</summary>
 /// <param name="Id">A random id, so that a partial transfer is never continued with a different snapshot.</param>
-/// <param name="Position">The applied position of its rows.</param>
 /// <param name="Files">Its files, in the order they are sent.</param>
 /// <param name="Configuration">The configuration at that position. Its entry may no longer be in any log.</param>
 internal sealed record SnapshotManifest(
@@ -38,8 +37,6 @@ internal sealed record SnapshotManifest(
     /// <summary>
     /// How many bytes of the snapshot precede an offset in one of its files, including the earlier files.
     /// </summary>
-    /// <param name="file">The file's number.</param>
-    /// <param name="offset">Where in the file.</param>
     public long BytesBefore(int file, long offset) => Files.Take(file).Sum(earlier => earlier.Length) + offset;
 
     /// <summary>

@@ -6,12 +6,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>Receives a leader's snapshot in chunks, and has it installed when it is complete.</summary>
-/// <param name="folders">Where it is kept.</param>
 /// <param name="currentTerm">This node's term: an older leader is rejected.</param>
 /// <param name="hasReached">Whether this node has reached a position without the snapshot.</param>
 /// <param name="install">Replaces the rows with the received snapshot. Returns why it can't, or null.</param>
 /// <param name="stop">Ends the process when the disk fails.</param>
-/// <param name="measures">The metrics.</param>
 internal sealed partial class SnapshotReceiver(
     StoreFolders folders,
     Func<long> currentTerm,

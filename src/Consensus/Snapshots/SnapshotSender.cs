@@ -11,14 +11,10 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// rounds, on its own connection, and never counts as an acknowledgement. A "copy" here is the checkpoint of the rows
 /// that is sent.
 /// </summary>
-/// <param name="to">The follower.</param>
-/// <param name="link">The connection to it.</param>
-/// <param name="cache">Makes the copies, and shares them between transfers.</param>
 /// <param name="rate">Limits the bytes that are sent per second.</param>
 /// <param name="currentTerm">The term in which this node supplies the follower. A change ends the transfer.</param>
 /// <param name="fail">Ends the node because its own rows can't be read.</param>
 /// <param name="stop">Ends the process, with an exit code and a reason.</param>
-/// <param name="measures">The metrics.</param>
 internal sealed partial class SnapshotSender(
     Member to,
     IPeerLink link,

@@ -34,7 +34,6 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </remarks>
 internal sealed class StoreFolders
 {
-    /// <summary>The name prefix of copies that are being sent.</summary>
     public const string CopyPrefix = "copy.";
 
     /// <summary>The name prefix of the folders into which damaged logs are set aside.</summary>
@@ -70,7 +69,6 @@ internal sealed class StoreFolders
     /// <summary>The folder that holds the rows, as a full path.</summary>
     public string Current => Path.Combine(_data, Pointer.Folder);
 
-    /// <summary>The data folder.</summary>
     public string Data => _data;
 
     public AsideLogs Aside => new(_disk, _data);
@@ -130,7 +128,6 @@ internal sealed class StoreFolders
             .First(name => !taken.Contains(name) && !taken.Contains(AsideNameFor(name)));
     }
 
-    /// <summary>Removes a folder and all that is in it.</summary>
     public void Remove(string folder)
     {
         _disk.DeleteFolder(folder);
@@ -157,7 +154,6 @@ internal sealed class StoreFolders
         return Incoming = IncomingSnapshot.Open(_disk, Path.Combine(_data, name), manifest);
     }
 
-    /// <summary>Discards the partly received snapshot.</summary>
     public void DiscardIncoming()
     {
         if (Incoming is { } existing)
@@ -231,7 +227,6 @@ internal sealed class StoreFolders
     }
 
     /// <summary>Moves the log's files aside, or resumes that after a crash.</summary>
-    /// <param name="log">The log's folder.</param>
     /// <param name="end">The last entry that the node can have acknowledged; null if that is unknown.</param>
     /// <returns>Where they are now.</returns>
     public string SetAside(string log, LogMark? end = null)

@@ -10,7 +10,6 @@ public sealed class LatencyWindow
     private long _count;
     private long _countAtClear;
 
-    /// <summary>Records one duration.</summary>
     public void Add(TimeSpan took)
     {
         lock (_gate)
@@ -55,5 +54,4 @@ public sealed class LatencyWindow
 /// <summary>Statistics of an operation's recent durations.</summary>
 /// <param name="Count">How often it was done, since the node's start.</param>
 /// <param name="High">The 99th percentile.</param>
-/// <param name="MaxDuration">The maximum.</param>
 public sealed record Latency(long Count, TimeSpan Median, TimeSpan High, TimeSpan MaxDuration);

@@ -18,7 +18,6 @@ internal static class NodeTrace
 
     private static readonly ActivitySource _source = new(SourceName);
 
-    /// <summary>Whether there is a listener.</summary>
     public static bool IsOn => _source.HasListeners();
 
     /// <summary>
@@ -58,14 +57,11 @@ internal static class NodeTrace
     }
 
     /// <summary>Starts a child of the current span; null without a listener or a current span.</summary>
-    /// <param name="name">One of <see cref="Spans"/>.</param>
     /// <param name="kind">Whether the step calls another process.</param>
     public static Activity? Begin(string name, ActivityKind kind = ActivityKind.Internal) =>
         _source.HasListeners() && Activity.Current is not null ? _source.StartActivity(name, kind) : null;
 
     /// <summary>Records the span of a step that has already finished.</summary>
-    /// <param name="name">One of <see cref="Spans"/>.</param>
-    /// <param name="parent">The parent span.</param>
     /// <param name="started">
     /// When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.
     /// </param>

@@ -56,13 +56,11 @@ internal static class SpanAttributes
     /// <summary>The node that forwarded the request.</summary>
     public const string ForwardedBy = "raftcluster.forwarded_by";
 
-    /// <summary>The entry's index in the log.</summary>
     public const string Index = "raftcluster.log.index";
 
     /// <summary>The node to which the request is forwarded.</summary>
     public const string Leader = "raftcluster.leader";
 
-    /// <summary>The node whose span it is.</summary>
     public const string Node = "raftcluster.node";
 
     /// <summary>For a rejected request: the outcome of the change, as the problem states it.</summary>
@@ -80,7 +78,6 @@ internal static class SpanAttributes
     /// <summary>The revision that the response represents.</summary>
     public const string Revision = "raftcluster.revision";
 
-    /// <summary>The entry's term.</summary>
     public const string Term = "raftcluster.log.term";
 
     /// <summary>The transaction's length as it stands in the entry, in bytes.</summary>

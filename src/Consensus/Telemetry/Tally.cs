@@ -5,7 +5,6 @@ public sealed class Tally
 {
     private long _count;
 
-    /// <summary>The sum so far.</summary>
     public long Count => Volatile.Read(ref _count);
 
     /// <summary>Adds to the count.</summary>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// Any failure closes the socket and fails all calls, so that a late response is never mistaken for another request's.
 /// </summary>
 /// <param name="socket">The socket, which this owns.</param>
-/// <param name="time">Measures how long the other node is silent.</param>
 internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisposable
 {
     private readonly Lock _gate = new();
@@ -32,7 +31,6 @@ internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisp
     /// <summary>What the other node said in the handshake.</summary>
     public Frame.WelcomeBody Welcome { get; set; }
 
-    /// <summary>Whether either end has closed the socket.</summary>
     public bool IsClosed
     {
         get

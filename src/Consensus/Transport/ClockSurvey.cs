@@ -16,8 +16,6 @@ internal static class ClockSurvey
     /// read replicas. A starting node checks this when its history is ahead of its clock, to learn which is wrong.
     /// </summary>
     /// <param name="configuration">The members, and the index of their configuration entry.</param>
-    /// <param name="time">This machine's clock.</param>
-    /// <param name="token">Ends it.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
     public static async Task<bool> AgreesAsync(
         ConsensusOptions options,

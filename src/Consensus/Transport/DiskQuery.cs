@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>A node that doubts its disk asks a voter how that one's disk does.</summary>
-/// <param name="Health">The sender's judgement of its own disk.</param>
 /// <param name="Waited">How long the sender has waited for its disk; zero if it needs no probe.</param>
 internal readonly record struct DiskQuery(DiskHealth Health, TimeSpan Waited)
 {
@@ -20,7 +19,6 @@ internal readonly record struct DiskQuery(DiskHealth Health, TimeSpan Waited)
 }
 
 /// <summary>A voter's response to a <see cref="DiskQuery"/>.</summary>
-/// <param name="Applied">The last index that it has applied.</param>
 /// <param name="SyncTime">How long its syncs take.</param>
 /// <param name="HasSynced">Whether it has written and synced since the query arrived.</param>
 /// <param name="WasSlow">Whether its own disk was lately slower than the others'.</param>

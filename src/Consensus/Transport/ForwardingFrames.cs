@@ -38,7 +38,6 @@ internal static class ForwardingFrames
         Unknown = 7,
     }
 
-    /// <summary>The length of the frame for some batches.</summary>
     public static int ProposeLength(IReadOnlyList<ProposalBatch> batches)
     {
         var length = Frame.HeadLength + ProposeHeadLength;
@@ -54,7 +53,6 @@ internal static class ForwardingFrames
         return length;
     }
 
-    /// <summary>Writes the frame for some batches.</summary>
     public static void WritePropose(Span<byte> frame, IReadOnlyList<ProposalBatch> batches)
     {
         var body = Frame.WriteHead(frame, FrameKind.Propose);

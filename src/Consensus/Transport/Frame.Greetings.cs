@@ -12,12 +12,8 @@ internal static partial class Frame
     private const int MaxHelloLength = 1024;
 
     /// <summary>The first frame of a connection: who calls, and which node it wants to reach.</summary>
-    /// <param name="Protocols">The protocols that the caller speaks.</param>
-    /// <param name="Channel">What the connection is for.</param>
     /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
-    /// <param name="From">The caller's id.</param>
     /// <param name="To">The id of the node that it wants to reach.</param>
-    /// <param name="Configuration">The index of the newest configuration that the caller knows.</param>
     /// <param name="StateVersion">The newest entry format that the caller can apply.</param>
     /// <param name="Lineage">The times of the first and last write of the caller's history, and its id.</param>
     /// <param name="LogReport">A committed entry, and how far the caller has seen the other node's log reach.</param>
@@ -40,7 +36,6 @@ internal static partial class Frame
 
     /// <summary>The called node's response to a hello.</summary>
     /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
-    /// <param name="Protocol">The protocol of this connection.</param>
     /// <param name="StateVersion">The newest entry format that it can apply.</param>
     /// <param name="Lineage">What it knows of its history.</param>
     /// <param name="Time">

@@ -6,7 +6,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>What a frame carries.</summary>
 internal enum FrameKind : byte
 {
     // The handshake: the caller's hello, and one of two responses.
@@ -89,7 +88,6 @@ internal static partial class Frame
     /// <summary>The maximum length of a frame. A longer one is rejected before any memory is allocated.</summary>
     public const int MaximumLength = 32 << 20;
 
-    /// <summary>The length of a frame's head: its length and its kind.</summary>
     public const int HeadLength = 5;
 
     public const int ChecksumLength = sizeof(ulong);
@@ -105,7 +103,6 @@ internal static partial class Frame
 
     /// <summary>Builds the frame that tells the caller that it was removed from the cluster.</summary>
     /// <param name="index">The index of the committed configuration that says so.</param>
-    /// <param name="message">The message for operators.</param>
     public static byte[] Removed(long index, string message)
     {
         var text = Encoding.UTF8.GetBytes(message);
@@ -115,7 +112,6 @@ internal static partial class Frame
         return frame;
     }
 
-    /// <summary>Reads what <see cref="Removed"/> wrote.</summary>
     public static (long Index, string Message) ReadRemoved(ReadOnlySpan<byte> body)
     {
         var reader = SpanReader.OfUntrusted(body);
@@ -202,7 +198,6 @@ internal static partial class Frame
         return frame;
     }
 
-    /// <summary>The length of the frame for a request with entries.</summary>
     public static int AppendLength(in AppendRequest append)
     {
         var length = HeadLength + AppendHeadLength;
@@ -214,7 +209,6 @@ internal static partial class Frame
         return append.OnBehalfOf is { } leader ? length + 1 + Encoding.UTF8.GetByteCount(leader) : length;
     }
 
-    /// <summary>Writes the frame for a request with entries.</summary>
     public static void WriteAppend(Span<byte> frame, in AppendRequest append)
     {
         var body = WriteHead(frame, FrameKind.Append);
@@ -278,7 +272,6 @@ internal static partial class Frame
     }
 
     /// <summary>Allocates a chunk's frame.</summary>
-    /// <param name="length">How many bytes of the file it is to carry.</param>
     /// <param name="bytes">The part of the frame that the caller fills before it calls <see cref="SealChunk"/>.</param>
     public static byte[] ChunkFor(int length, out Span<byte> bytes)
     {

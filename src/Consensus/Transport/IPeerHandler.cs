@@ -2,11 +2,9 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>The handlers for the requests that a node receives from other nodes.</summary>
 internal interface IPeerHandler
 {
     /// <summary>Handles a leader's entries or heartbeat.</summary>
-    /// <param name="leader">Who sent them.</param>
     /// <param name="leaderSupportsRecovery">
     /// Whether the leader's protocol is new enough to respect <see cref="AppendReply.Recovery"/>, in which a follower
     /// reports that it is still recovering from a lost disk.
@@ -26,11 +24,9 @@ internal interface IPeerHandler
     /// <summary>Called when a node's replication connection has closed.</summary>
     void Disconnected(string other);
 
-    /// <summary>Handles a candidate's request for a vote or a pre-vote.</summary>
     ValueTask<VoteReply> VoteAsync(string candidate, VoteRequest vote, CancellationToken token);
 
     /// <summary>Starts an election on the leader's order.</summary>
-    /// <param name="term">The term that the leader leads in.</param>
     /// <param name="token">Cancelled when the leader waits no longer.</param>
     /// <returns>The reason to decline; null when it campaigns.</returns>
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);

@@ -76,13 +76,11 @@ internal interface IPeerLink : IReplicaLink, IDisposable
         throw new PeerUnavailableException("it does not compare disks");
 
     /// <summary>Sends a frame of a snapshot: its beginning, a chunk, or the request to install it.</summary>
-    /// <param name="frame">The whole frame.</param>
     /// <param name="limit">How long the other node may be silent.</param>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token);
 
     /// <summary>A leader asks the other node to stand for election at once, and to be elected in its place.</summary>
-    /// <param name="term">The term it leads in.</param>
     /// <returns>The other node's reason to decline; null when it campaigns.</returns>
     /// <exception cref="PeerUnavailableException">There was no response. The other node may be campaigning.</exception>
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
@@ -127,9 +125,6 @@ internal sealed class PeerUnavailableException(string message, Exception? cause 
 }
 
 /// <summary>Entries from a leader.</summary>
-/// <param name="PreviousIndex">The index before the first entry.</param>
-/// <param name="PreviousTerm">The term of the entry there.</param>
-/// <param name="Committed">The leader's commit index.</param>
 /// <param name="State">The leader's state hash at an index that it has applied.</param>
 /// <param name="Entries">None for a heartbeat.</param>
 internal readonly record struct AppendRequest(
@@ -153,21 +148,16 @@ internal readonly record struct AppendRequest(
 
 /// <summary>A node's state hash after an entry.</summary>
 /// <param name="Index">The entry's index; 0 for none.</param>
-/// <param name="Hash">The state hash after it.</param>
 internal readonly record struct StateAt(long Index, Hash128 Hash);
 
 /// <summary>The result of a leader's confirmation round.</summary>
 /// <param name="Index">
 /// Its commit index before the round: a read that waits for it sees every acknowledged write.
 /// </param>
-/// <param name="LastIndex">The last index of its log after the round.</param>
 /// <param name="VotersCatchingUp">How many voters are being rebuilt or get a snapshot; 0 from an older leader.</param>
 internal readonly record struct ReadIndexReply(long Index, long LastIndex, long VotersCatchingUp = 0);
 
 /// <summary>A piece of a snapshot's file.</summary>
-/// <param name="File">The file's number.</param>
-/// <param name="Offset">Where in it.</param>
-/// <param name="Bytes">The piece.</param>
 internal readonly record struct SnapshotChunk(long Term, UInt128 Id, int File, long Offset, ReadOnlyMemory<byte> Bytes);
 
 /// <summary>The receiver's status in a snapshot transfer.</summary>
@@ -187,9 +177,7 @@ internal enum SnapshotResponse : byte
 }
 
 /// <summary>A receiver's response.</summary>
-/// <param name="Response">Its status.</param>
 /// <param name="File">The number of the file it wants next; in a rejection 0 or <see cref="NoSpace"/>.</param>
-/// <param name="Offset">Where in it.</param>
 /// <param name="Reason">Why it rejects; empty otherwise.</param>
 internal readonly record struct SnapshotReply(
     long Term,
@@ -205,7 +193,6 @@ internal readonly record struct SnapshotReply(
     /// </summary>
     public const int NoSpace = 1;
 
-    /// <summary>Whether it rejects the snapshot for lack of disk space.</summary>
     public bool LacksSpace => Response == SnapshotResponse.Refused && File == NoSpace;
 }
 
@@ -251,16 +238,11 @@ internal enum RecoveryStage : byte
 }
 
 /// <summary>A candidate's request for a vote or a pre-vote.</summary>
-/// <param name="Kind">The kind of request.</param>
 /// <param name="Term">The candidate's term; for a pre-vote, its current one.</param>
-/// <param name="LastIndex">The last index of its log.</param>
-/// <param name="LastTerm">The term of that entry.</param>
 internal readonly record struct VoteRequest(VoteKind Kind, long Term, long LastIndex, long LastTerm);
 
-/// <summary>The kinds of vote requests.</summary>
 internal enum VoteKind : byte
 {
-    /// <summary>A vote.</summary>
     Vote = 0,
 
     /// <summary>A pre-vote, which changes nothing on the voter.</summary>

@@ -20,7 +20,6 @@ internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime,
     /// <summary>The <see cref="IClusterStatus.HistoryId"/> once it is final on the node; 0 before.</summary>
     public ulong HistoryId { get; init; }
 
-    /// <summary>Whether the node knows of a committed write.</summary>
     public bool HasWrites => EarliestWriteTime > 0;
 
     /// <summary>The time of the earliest committed write that it knows; 0 for none.</summary>

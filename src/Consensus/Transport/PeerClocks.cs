@@ -7,9 +7,6 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// The reference is cluster time: the clock for the history's timestamps, which follows this machine's wall clock as
 /// long as that agrees with most other nodes.
 /// </summary>
-/// <param name="clock">The cluster clock, which receives the samples.</param>
-/// <param name="limit">The maximum skew.</param>
-/// <param name="logger">Receives the warnings.</param>
 internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILogger logger)
 {
     private readonly ConcurrentDictionary<string, bool> _skewedPeers = new(StringComparer.Ordinal);
@@ -23,14 +20,12 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
     /// <summary>Cluster time, in milliseconds since 1970; 0 until two wall clocks have agreed with it.</summary>
     public long ClusterTimeMs => clock.Confirmed?.ToUnixTimeMilliseconds() ?? 0;
 
-    /// <summary>This machine's clock, which measures timeouts.</summary>
     public TimeProvider Local => clock.Local;
 
     /// <summary>The current timestamp. Read it before a request, and pass it to <see cref="Observe"/>.</summary>
     public long Timestamp => clock.GetTimestamp();
 
     /// <summary>Records a sample of another node's clock.</summary>
-    /// <param name="peer">Its id.</param>
     /// <param name="reported">
     /// Its clock, in milliseconds since 1970, at some moment between the request and the response; 0 if it sent none.
     /// </param>

@@ -8,12 +8,9 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// A call fails after a silence, however long it takes while bytes flow. A connection attempt has its own timeout and
 /// outlives the request that started it, because between distant or busy nodes it takes longer than a request may.
 /// </summary>
-/// <param name="to">The other node.</param>
 /// <param name="host">Its addresses. After a failure, the next attempt starts with another one.</param>
-/// <param name="channel">What the connection is for.</param>
 /// <param name="identity">What this node says in a handshake, and the callbacks for what the other node says.</param>
 /// <param name="clocks">Measures the timeouts, and receives samples of the other node's clock.</param>
-/// <param name="onWelcome">Called with the other node's welcome, for each new connection.</param>
 /// <param name="protection">What protects the connection; null for clear text.</param>
 /// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
 /// <param name="connectLimit">Limits the attempts to connect. All channels to a node share it.</param>
@@ -66,9 +63,6 @@ internal sealed partial class PeerConnection(
     /// <summary>
     /// Sends a frame and awaits the response. While the connection lasts, frames are sent in the order of the calls.
     /// </summary>
-    /// <param name="frame">The whole frame.</param>
-    /// <param name="expected">The kind of the response.</param>
-    /// <param name="read">Reads the response's body.</param>
     /// <param name="limit">How long the other node may be silent.</param>
     /// <param name="token">Cancels the call. That closes the connection, and so fails the other calls.</param>
     /// <exception cref="PeerUnavailableException">No response.</exception>

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// may have changed. If the lookup fails or is slow, the last result is used, so nodes that know each other need no
 /// name server.
 /// </summary>
-/// <param name="resolve">Finds the addresses of a name.</param>
 /// <remarks>
 /// There are two levels of fallback. Within one address, the IP addresses of its name are tried in turn. And a node may
 /// have an <see cref="Alternative"/> address, which is tried in turn with the configured one until that has worked.
@@ -33,7 +32,6 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     // The index of the IP address to try first: the one that worked last, or the one after a cancelled attempt.
     private int _firstToTry;
 
-    // Whether the next attempt starts with the alternative.
     private volatile bool _prefersAlternative;
 
     // Whether a handshake has ever succeeded at the configured address.
@@ -190,6 +188,5 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
     }
 
-    /// <summary>The result of a DNS lookup: addresses, or the error.</summary>
     private readonly record struct LookupResult(IPAddress[]? Addresses, SocketException? Error);
 }

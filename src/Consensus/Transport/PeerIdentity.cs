@@ -1,7 +1,6 @@
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>What this node says about itself in a handshake, and the callbacks for what the other node says.</summary>
-/// <param name="Protocols">The protocols it speaks.</param>
 /// <param name="StateVersion">The newest entry format that it can apply.</param>
 /// <param name="Configuration">The index of the newest configuration it knows.</param>
 /// <param name="Removed">

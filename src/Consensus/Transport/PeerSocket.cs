@@ -17,12 +17,9 @@ internal sealed class PeerSocket : IDisposable
     /// </summary>
     public bool IsClosedByPeer => _socket.Poll(microSeconds: 0, SelectMode.SelectRead);
 
-    /// <summary>The address of the other end.</summary>
     public EndPoint Remote => _socket.RemoteEndPoint!;
 
     /// <summary>Connects.</summary>
-    /// <param name="host">Where the other node is.</param>
-    /// <param name="token">Ends the attempt.</param>
     /// <exception cref="SocketException">No process listens there, or the host is unreachable.</exception>
     public static async ValueTask<PeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
         new(await host.ConnectAsync(token));
@@ -35,7 +32,6 @@ internal sealed class PeerSocket : IDisposable
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
         _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token);
 
-    /// <summary>Sends the complete frame.</summary>
     public ValueTask SendAsync(ReadOnlyMemory<byte> frame, CancellationToken token) =>
         _protected is null ? SendClearAsync(frame, token) : _protected.WriteAsync(frame, token);
 

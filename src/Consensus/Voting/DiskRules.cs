@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <param name="IsSyncing">Whether an entry or a probe waits for the next one.</param>
 /// <param name="SyncTime">How long the last ones took.</param>
 /// <param name="Applying">The index of the entry that is being applied; 0 for none.</param>
-/// <param name="Voters">The names of all voters.</param>
 /// <param name="Jitter">How far the tick missed its time, which shows how long threads wait for a processor.</param>
 internal readonly record struct DiskView(
     long Syncs,

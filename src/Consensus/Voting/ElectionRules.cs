@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// and carries out the returned steps, so a seed can replay any election. Not thread-safe.
 /// </summary>
 /// <param name="mode">Whether it campaigns automatically, or only when an operator requests it.</param>
-/// <param name="timeout">The election timeout.</param>
 /// <param name="random">Returns random numbers from 0 up to 1.</param>
 /// <remarks>
 /// The pre-vote has two special forms, which first wait for every voter's response:
@@ -82,7 +81,6 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     /// <summary>Whether a new cluster bootstraps only when every voter reports that it has no entries.</summary>
     public bool NeedsAllToBootstrap { get; init; }
 
-    /// <summary>Whether an operator wants the node to campaign now.</summary>
     public bool IsCampaignRequested { get; set; }
 
     /// <summary>How long a poll stays open before it counts as lost.</summary>

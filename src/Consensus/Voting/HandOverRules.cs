@@ -1,8 +1,6 @@
 namespace RaftCluster.Node.Consensus.Voting;
 
 /// <summary>A voter as the leader sees it.</summary>
-/// <param name="Id">Its name.</param>
-/// <param name="Priority">How much it is preferred as the leader.</param>
 /// <param name="IsHealthy">Whether it responds, lacks few entries, and would vote.</param>
 /// <param name="Match">The last index on its disk.</param>
 /// <param name="IsDiskLow">Whether its disk is low, so that it would reject writes as the leader.</param>
@@ -51,7 +49,6 @@ internal sealed class HandOverRules(TimeSpan firstWait)
 
     /// <summary>Called periodically on the leader. The caller hands over to the voter that it returns.</summary>
     /// <param name="leader">The leader itself, whose <c>Match</c> is the end of its log.</param>
-    /// <param name="others">The other voters.</param>
     /// <param name="now">The time since the node's start.</param>
     /// <returns>Null if the leader stays.</returns>
     public string? ChooseSuccessor(long term, VoterView leader, IReadOnlyList<VoterView> others, TimeSpan now)

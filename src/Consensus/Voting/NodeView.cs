@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <summary>Whether a node has all that it ever acknowledged.</summary>
 internal enum DiskState
 {
-    /// <summary>The node has lost nothing.</summary>
     Intact,
 
     /// <summary>Its folder was empty, and it has not caught up: it is new, or it lost its disk.</summary>
@@ -37,16 +36,13 @@ internal sealed record VoteFloor(LogMark Committed, long ForgottenTerm)
         && (request.Kind == VoteKind.PreVote || ForgottenTerm == 0 || request.Term > ForgottenTerm);
 }
 
-/// <summary>What <see cref="ElectionRules"/> see of their node at one moment.</summary>
 internal readonly record struct NodeView
 {
-    /// <summary>The node's term.</summary>
     public long Term { get; init; }
 
     /// <summary>The last index of its log; 0 for an empty one.</summary>
     public long LastIndex { get; init; }
 
-    /// <summary>The term of that entry.</summary>
     public long LastTerm { get; init; }
 
     /// <summary>Whether it was elected and has not stepped down.</summary>

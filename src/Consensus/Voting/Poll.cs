@@ -2,7 +2,6 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Voting;
 
-/// <summary>The purpose of a <see cref="Poll"/>.</summary>
 internal enum PollKind
 {
     /// <summary>
@@ -13,7 +12,6 @@ internal enum PollKind
     /// <summary>A pre-vote: whether the voters would vote for the candidate.</summary>
     PreVote,
 
-    /// <summary>The real vote.</summary>
     Vote,
 
     /// <summary>
@@ -26,21 +24,14 @@ internal enum PollKind
 /// <summary>A voter's response in a poll.</summary>
 internal enum Ballot
 {
-    /// <summary>It agrees.</summary>
     Yes,
 
-    /// <summary>It disagrees.</summary>
     No,
 
-    /// <summary>It can't be reached.</summary>
     Unreachable,
 }
 
 /// <summary>One round of a candidate's requests, and the responses so far. The candidate agrees with itself.</summary>
-/// <param name="kind">The poll's purpose.</param>
-/// <param name="request">What it sends.</param>
-/// <param name="self">Its name.</param>
-/// <param name="others">The voters that are polled.</param>
 /// <param name="majority">How many must agree, the candidate among them.</param>
 internal sealed class Poll(PollKind kind, VoteRequest request, string self, string[] others, int majority)
 {
@@ -80,7 +71,6 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// <summary>The other voters' responses, as text for operators.</summary>
     public string Responses => string.Join(", ", _ballots.Select(one => $"{one.Key} {Describe(one.Value)}"));
 
-    /// <summary>Records a voter's response.</summary>
     public void Add(string voter, Ballot ballot) => _ballots[voter] = ballot;
 
     /// <summary>Whether it is won; null while it is open.</summary>

@@ -29,7 +29,6 @@ internal sealed class ApplyLoop(
     Action<int, string> stop
 ) : IThreadPoolWorkItem
 {
-    /// <summary>How many bytes of entries are read from the log at a time.</summary>
     private const int ReadBytes = 4 << 20;
 
     /// <summary>
@@ -62,10 +61,8 @@ internal sealed class ApplyLoop(
         /// <summary>All that was committed is applied.</summary>
         None,
 
-        /// <summary>The thread pool.</summary>
         Pool,
 
-        /// <summary>The low-priority thread.</summary>
         LowPriority,
     }
 
@@ -97,7 +94,6 @@ internal sealed class ApplyLoop(
         || Leads()
         || log.BytesFrom(progress.Applied.Reached + 1) > MaxBytesBehind;
 
-    /// <summary>Called when the commit index rises.</summary>
     public void Wake()
     {
         lock (_gate)

@@ -43,13 +43,10 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
     /// <summary>The bytes of its transactions.</summary>
     public long Bytes { get; set; }
 
-    /// <summary>The sum of their <see cref="PendingProposal.WorstCost"/>.</summary>
     public long WorstCost { get; set; }
 
-    /// <summary>The term of its entry.</summary>
     public long Term { get; set; }
 
-    /// <summary>When its entry was made.</summary>
     public long ProposedAt { get; set; }
 
     /// <summary>When this node started to apply its entry; 0 until that is reported.</summary>

@@ -14,10 +14,6 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// transactions that arrive while one entry is in flight share the next one. That gives throughput under load, and an
 /// idle cluster still proposes at once. If the majority is far away, the next entry does not wait for that commit.
 /// </summary>
-/// <param name="raft">The library's node.</param>
-/// <param name="replicator">Appends and replicates the entries.</param>
-/// <param name="leaderTerm">The term this node leads in.</param>
-/// <param name="isApplied">Whether all that is committed is applied here.</param>
 /// <param name="versions">Raises the cluster's state version when an entry's format needs that.</param>
 /// <param name="matches">How far each voter has the log on its disk.</param>
 /// <param name="options">The limits of the queue and of the entries in flight.</param>
@@ -55,7 +51,6 @@ internal sealed partial class Proposer(
     // Whether a thread is in ProposeWaiting. There is only one, so that the entries keep the order of the queue.
     private bool _isProposing;
 
-    // The term of the last applied entry.
     private long _appliedTerm;
     private volatile bool _paused;
 
@@ -86,7 +81,6 @@ internal sealed partial class Proposer(
         }
     }
 
-    /// <summary>Proposes one transaction and awaits its response.</summary>
     public ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
@@ -199,7 +193,6 @@ internal sealed partial class Proposer(
             : response;
     }
 
-    // Counts the outcome in the metrics.
     private Proposal CountOutcome(Proposal response)
     {
         options.Measures.RecordOutcome(response);
@@ -230,12 +223,9 @@ internal sealed partial class Proposer(
         }
     }
 
-    /// <summary>Accepts proposals again.</summary>
     public void Resume() => _paused = false;
 
     /// <summary>Completes the batch of an applied entry, if this node proposed it.</summary>
-    /// <param name="outcomes">What each of its transactions did.</param>
-    /// <param name="started">When its application began.</param>
     public void OnEntryApplied(in LogEntry entry, IReadOnlyList<Outcome> outcomes, long started)
     {
 #if CHAOS

@@ -45,7 +45,6 @@ internal sealed class StateComparison(
         }
     }
 
-    /// <summary>Records the state after an applied entry.</summary>
     public void RecordApplied(in AppliedPosition position)
     {
         lock (_gate)
@@ -59,7 +58,6 @@ internal sealed class StateComparison(
         }
     }
 
-    /// <summary>Checks the state that a leader has sent.</summary>
     public void CheckLeaderState(string leader, in StateAt leaderState)
     {
         // The leader has sent no state.

@@ -26,13 +26,11 @@ internal sealed class DiskException : IOException
         IsOutOfFileHandles = !OperatingSystem.IsWindows() && error is (SystemFileLimit or ProcessFileLimit);
     }
 
-    /// <summary>Whether the disk is full, rather than broken.</summary>
     public bool IsFull { get; }
 
     /// <summary>Whether the limit of open files was reached. The disk itself is healthy.</summary>
     public bool IsOutOfFileHandles { get; }
 
-    /// <summary>Creates the exception from an error number of the C library.</summary>
     public static DiskException FromErrno(string operation, string path, long? offset, int error) =>
         new(operation, path, offset, error, Marshal.GetPInvokeErrorMessage(error));
 

@@ -1,12 +1,9 @@
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
-/// <summary>How a file is opened.</summary>
 internal enum DiskOpen
 {
-    /// <summary>An existing file, to read only.</summary>
     Read,
 
-    /// <summary>An existing file, to read and write.</summary>
     ReadWrite,
 
     /// <summary>To read and write; made, empty, when it is not there.</summary>
@@ -50,7 +47,6 @@ internal interface IDisk
     void SyncFolder(string folder);
 }
 
-/// <summary>An open file.</summary>
 internal interface IDiskFile : IDisposable
 {
     /// <summary>Where it is now: follows <see cref="Rename"/>.</summary>

@@ -4,7 +4,6 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
-/// <summary>This machine's disk.</summary>
 internal sealed class LocalDisk : IDisk
 {
     private LocalDisk() { }

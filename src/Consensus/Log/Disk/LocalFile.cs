@@ -3,7 +3,6 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
-/// <summary>An open file of <see cref="LocalDisk"/>.</summary>
 internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
 {
     public string Path { get; private set; } = path;
