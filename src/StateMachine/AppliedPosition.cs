@@ -4,7 +4,6 @@ namespace RaftCluster.StateMachine;
 /// How far a store has applied the log. It is written in the same atomic batch as the rows, so the two always match.
 /// </summary>
 /// <param name="Index">The index of the last log entry applied; 0 for none.</param>
-/// <param name="Term">That entry's term.</param>
 /// <param name="Revision">The number of transactions that changed something.</param>
 /// <param name="StateHash">
 /// The running hash over all changes up to <paramref name="Revision"/>: equal on every node at that revision.

@@ -129,7 +129,6 @@ internal sealed class ChangeList
     public void MarkRaised() => _record[0] = FormatWithRangeRemovals;
 
     /// <summary>Ends the transaction.</summary>
-    /// <returns>The state hash after it.</returns>
     public Hash128 Complete()
     {
         Invariant.Holds(_count > 0 || _record[0] == FormatWithRangeRemovals, "a revision changes something");

@@ -34,16 +34,13 @@ internal ref struct ChangeReader
     /// </summary>
     public bool HasClearing { get; }
 
-    /// <summary>The term of the log entry that made the changes.</summary>
     public long Term { get; }
 
-    /// <summary>That entry's index.</summary>
     public long Index { get; }
 
     /// <summary>That entry's time, in microseconds since 1970.</summary>
     public long Time { get; }
 
-    /// <summary>The number of changes in the record.</summary>
     public uint Count { get; }
 
     public ChangeOperation Kind { get; private set; }

@@ -1,6 +1,5 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Evaluates a <see cref="Comparison"/>.</summary>
 public static class Comparisons
 {
     /// <summary>Whether the result of comparing two values satisfies the comparison.</summary>

@@ -51,32 +51,23 @@ public enum ConditionSubject : byte
     Lease = 10,
 }
 
-/// <summary>How a <see cref="Condition"/> compares the actual value with its operand.</summary>
 public enum Comparison : byte
 {
-    /// <summary>They are equal.</summary>
     Equal = 1,
 
-    /// <summary>They are not equal.</summary>
     NotEqual = 2,
 
-    /// <summary>The actual value is less.</summary>
     Less = 3,
 
-    /// <summary>The actual value is less or equal.</summary>
     LessOrEqual = 4,
 
-    /// <summary>The actual value is greater.</summary>
     Greater = 5,
 
-    /// <summary>The actual value is greater or equal.</summary>
     GreaterOrEqual = 6,
 }
 
 /// <summary>Something that must be true of one row when a transaction is applied.</summary>
 /// <param name="Key">The row's key, or the first key of a range.</param>
-/// <param name="Subject">The property of the row to test.</param>
-/// <param name="Comparison">How it is compared.</param>
 /// <param name="Operand">
 /// For a value its bytes, for an amount a number as JSON writes it, for a column JSON text, for several revisions 8
 /// bytes each (little-endian); otherwise empty.
@@ -125,7 +116,6 @@ public sealed record Condition(
     ) => new(table, key, ConditionSubject.Value, comparison, value, Number: 0, Column: null);
 
     /// <summary>Compares the row's value as a number.</summary>
-    /// <param name="comparison">How it is compared.</param>
     /// <param name="amount">A number as JSON writes it.</param>
     public static Condition OnAmount(
         string table,
@@ -135,9 +125,6 @@ public sealed record Condition(
     ) => new(table, key, ConditionSubject.Amount, comparison, amount, Number: 0, Column: null);
 
     /// <summary>Compares a member of the row's JSON object.</summary>
-    /// <param name="column">The member's name.</param>
-    /// <param name="comparison">How it is compared.</param>
-    /// <param name="json">What it is compared with.</param>
     /// <param name="missing">The value to assume if the row's object lacks the member; empty for null.</param>
     public static Condition OnColumn(
         string table,

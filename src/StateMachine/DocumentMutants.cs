@@ -20,7 +20,6 @@ public static class DocumentMutants
     /// </summary>
     public const string SendNoRemovals = "send-no-removals";
 
-    /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All = [SayItIsSavedEarly, FoldWithoutComparing, SendNoRemovals];
 }
 #endif

@@ -29,6 +29,4 @@ public static class Expect
     private static void Fail(string because) => throw new ExpectationException(because);
 }
 
-/// <summary>A check of <see cref="Expect"/> has failed.</summary>
-/// <param name="because">The rule that does not hold.</param>
 public sealed class ExpectationException(string because) : Exception($"check failed: {because}");

@@ -1,12 +1,10 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Why a transaction failed.</summary>
 public enum FailureKind : byte
 {
     /// <summary>A table's definition is not the one that was required; the detail is the table's name.</summary>
     TableChanged = 1,
 
-    /// <summary>The target of an add is not a number.</summary>
     NotANumber = 2,
 
     /// <summary>The value that is patched, or that should have the column, is not a JSON object.</summary>
@@ -61,7 +59,6 @@ public enum FailureKind : byte
     Standby = 17,
 }
 
-/// <summary>Classifies failures.</summary>
 public static class FailureKinds
 {
     /// <summary>

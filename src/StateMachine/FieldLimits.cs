@@ -1,6 +1,5 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>The length limits of the fields of a log entry.</summary>
 public static class FieldLimits
 {
     /// <summary>The maximum length of a table name, in bytes of UTF-8. The minimum is 1.</summary>
@@ -20,7 +19,6 @@ public static class FieldLimits
     /// <summary>The longest content type, in bytes of UTF-8.</summary>
     public const int MaximumContentTypeLength = byte.MaxValue;
 
-    /// <summary>The maximum number of revisions that one precondition may name.</summary>
     public const int MaximumRevisions = byte.MaxValue;
 
     /// <summary>The longest name of a column, in bytes of UTF-8.</summary>

@@ -8,19 +8,14 @@ namespace RaftCluster.StateMachine;
 /// ahead of time. All code that reaches a row would be JIT-compiled at first use, during startup or a leadership
 /// transfer.
 /// </summary>
-/// <param name="High">The upper half.</param>
-/// <param name="Low">The lower half.</param>
 public readonly record struct Hash128(ulong High, ulong Low)
 {
-    /// <summary>The length in bytes.</summary>
     public const int Length = 16;
 
-    /// <summary>A number as a hash.</summary>
 #pragma warning disable RS0030 // UInt128 is banned. This conversion lets other code avoid naming it.
     public static implicit operator Hash128(UInt128 number) => new((ulong)(number >> 64), (ulong)number);
 #pragma warning restore RS0030
 
-    /// <summary>A small number as a hash.</summary>
     public static implicit operator Hash128(ulong number) => new(0, number);
 
     /// <summary>

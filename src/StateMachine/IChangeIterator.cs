@@ -22,10 +22,8 @@ public interface IChangeIterator : IDisposable
     /// </summary>
     ChangePosition Position { get; }
 
-    /// <summary>The transaction's revision.</summary>
     long Revision { get; }
 
-    /// <summary>The term of its log entry.</summary>
     long Term { get; }
 
     /// <summary>The index of its log entry, which may hold further transactions.</summary>
@@ -43,7 +41,6 @@ public interface IChangeIterator : IDisposable
     /// </summary>
     int Length { get; }
 
-    /// <summary>What the change did.</summary>
     ChangeOperation Kind { get; }
 
     /// <summary>The name of the row's table, in UTF-8; valid until the next move.</summary>
@@ -111,7 +108,6 @@ public interface IChangeIterator : IDisposable
 }
 
 /// <summary>A position in the change log: a transaction, and an offset within it.</summary>
-/// <param name="Revision">The transaction.</param>
 /// <param name="Offset">
 /// The offset from an iterator's <see cref="IChangeIterator.Position"/>; 0 for the start of the transaction.
 /// </param>

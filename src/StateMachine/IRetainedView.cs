@@ -6,10 +6,8 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public interface IRetainedView : IDisposable
 {
-    /// <summary>The oldest revision that it has.</summary>
     long OldestRevision { get; }
 
-    /// <summary>The newest revision that it has.</summary>
     long Revision { get; }
 
     /// <summary>Creates a reader, which stays valid after this view is disposed.</summary>

@@ -32,9 +32,7 @@ public interface IRowReader : IDisposable
     Row? Get(string table, ReadOnlySpan<byte> key, long revision);
 
     /// <summary>Reads the rows of a range as they stood at a revision, in the order of their keys' bytes.</summary>
-    /// <param name="range">The keys.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
-    /// <param name="descending">From the last key to the first.</param>
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false);
 
@@ -55,7 +53,6 @@ public interface IRowReader : IDisposable
     /// <summary>Counts the next batch of rows of a range, so that a caller can count in steps.</summary>
     /// <param name="rest">The keys to count; on return, those not yet counted.</param>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
-    /// <param name="max">The maximum number of rows to count.</param>
     /// <returns>The count. Less than <paramref name="max"/> means that the range is exhausted.</returns>
     long Count(string table, ref KeyRange rest, long revision, int max);
 
@@ -82,7 +79,6 @@ public interface IRowReader : IDisposable
     TableSize SizeOf(string table);
 
     /// <summary>How much a range holds now.</summary>
-    /// <param name="range">The keys.</param>
     /// <param name="maxRows">Where to stop counting.</param>
     /// <param name="known">
     /// The range's size at an earlier revision, which can save a recount; default if unknown.
@@ -105,14 +101,12 @@ public interface IRowReader : IDisposable
     /// <summary>
     /// The rows that are on a lease now, in the order of their tables' names' length, names and keys.
     /// </summary>
-    /// <param name="lease">The lease's id.</param>
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<RowName> RowsOfLease(long lease);
 
     /// <summary>
     /// Estimates the memory that a transaction needs to remove a range. It holds the keys, but no values.
     /// </summary>
-    /// <param name="range">The keys.</param>
     /// <param name="isClearing">
     /// Whether the range is removed at once (<see cref="Clearing"/>), which holds only the keys of rows on leases.
     /// </param>
@@ -153,10 +147,8 @@ public delegate bool RowPredicate(ReadOnlySpan<byte> key, ReadOnlySpan<byte> val
 /// <param name="End">The exclusive end; empty for no bound.</param>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
 {
-    /// <summary>Every key.</summary>
     public static KeyRange All => default;
 
-    /// <summary>Whether the range contains a key.</summary>
     public bool Contains(ReadOnlySpan<byte> key) =>
         key.SequenceCompareTo(Start.Span) >= 0 && (End.IsEmpty || key.SequenceCompareTo(End.Span) < 0);
 

@@ -18,7 +18,6 @@ internal interface ITransactionRows
     /// <summary>The index of the log entry.</summary>
     long Index { get; }
 
-    /// <summary>The log entry's term.</summary>
     long Term { get; }
 
     /// <summary>The entry's time, in microseconds since 1970 (UTC).</summary>
@@ -60,10 +59,8 @@ internal interface ITransactionRows
     /// Fails the transaction at the current operation. That operation's result and all of the transaction's changes are
     /// discarded.
     /// </summary>
-    /// <param name="kind">Why.</param>
     /// <param name="detail">What exactly, for people.</param>
     void Fail(FailureKind kind, string detail);
 }
 
-/// <summary>Identifies a row.</summary>
 public readonly record struct RowName(string Table, ReadOnlyMemory<byte> Key);

@@ -10,7 +10,6 @@ namespace RaftCluster.StateMachine;
 public static class Invariant
 {
     /// <summary>Throws when <paramref name="condition"/> is false.</summary>
-    /// <param name="condition">What must be true here.</param>
     /// <param name="because">Why it must, in a few words: the message of the failure.</param>
     /// <exception cref="InvariantException">The condition is false.</exception>
     public static void Holds([DoesNotReturnIf(false)] bool condition, string because)
@@ -25,6 +24,4 @@ public static class Invariant
     private static void Fail(string because) => throw new InvariantException(because);
 }
 
-/// <summary>An invariant is broken, and the process must stop.</summary>
-/// <param name="because">The invariant that does not hold.</param>
 public sealed class InvariantException(string because) : Exception($"invariant broken: {because}");

@@ -11,9 +11,6 @@ namespace RaftCluster.StateMachine;
 public static class JsonValues
 {
     /// <summary>Whether a comparison holds between two JSON texts; invalid JSON counts as null.</summary>
-    /// <param name="left">The actual value.</param>
-    /// <param name="comparison">How it is compared.</param>
-    /// <param name="right">The operand.</param>
     public static bool Holds(ReadOnlyMemory<byte> left, Comparison comparison, ReadOnlyMemory<byte> right)
     {
         using var found = UserJson.TryParse(left);
@@ -23,7 +20,6 @@ public static class JsonValues
 
     /// <summary>Whether a comparison holds between two JSON values; undefined counts as null.</summary>
     /// <param name="left">The actual value. Its strings must be valid Unicode.</param>
-    /// <param name="comparison">How it is compared.</param>
     /// <param name="right">The operand. Its strings must be valid Unicode.</param>
     public static bool Holds(JsonElement left, Comparison comparison, JsonElement right)
     {

@@ -10,7 +10,6 @@ public static class LeaseMutants
     /// <summary>The leader keeps the lease of a lock's waiter alive after the wait has ended.</summary>
     public const string HoldOutlivesWait = "hold-outlives-wait";
 
-    /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All = [RenewWithoutMajority, HoldOutlivesWait];
 }
 #endif

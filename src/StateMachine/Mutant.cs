@@ -13,7 +13,6 @@ public static class Mutant
     /// <summary>Linearizable reads are served from the local replica without waiting.</summary>
     public const string ReadWithoutBarrier = "read-without-barrier";
 
-    /// <summary>Fences are not checked.</summary>
     public const string IgnoreFence = "ignore-fence";
 
     /// <summary>A unique index lets a second row take a value.</summary>
@@ -101,7 +100,6 @@ public static class Mutant
     /// <summary>The same, by a broken invariant.</summary>
     public const string AssertWhileApplying = "assert-while-applying";
 
-    /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
         .. SiteMutants.All,
@@ -152,14 +150,12 @@ public static class Mutant
 
     /// <summary>Selects the mutant. Called once, at startup.</summary>
     /// <param name="name">The mutant; null for none.</param>
-    /// <param name="localClock">The node's own clock.</param>
     public static void Begin(string? name, Func<long> localClock)
     {
         _active = name;
         LocalClock = localClock;
     }
 
-    /// <summary>Whether the named mutant is enabled.</summary>
     public static bool Is(string name) => _active == name;
 
     /// <summary>Whether the named mutant is enabled, and an entry contains its name.</summary>

@@ -63,7 +63,6 @@ public static class PlacementMutants
     /// <summary>A member counts as dead whenever the leader has not just heard from it.</summary>
     public const string DeadAtOnce = "dead-at-once";
 
-    /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
         SwitchWithoutJoint,

@@ -5,13 +5,10 @@ namespace RaftCluster.StateMachine;
 /// <summary>What <see cref="Precondition"/> requires of a row.</summary>
 public enum PreconditionKind : byte
 {
-    /// <summary>Nothing.</summary>
     None = 0,
 
-    /// <summary>The row exists.</summary>
     Exists = 1,
 
-    /// <summary>The row does not exist.</summary>
     Absent = 2,
 
     /// <summary>The row exists and its revision is one of those listed.</summary>
@@ -22,16 +19,13 @@ public enum PreconditionKind : byte
 }
 
 /// <summary>A condition on a row's existence or revision, decided when the write is applied.</summary>
-/// <param name="Kind">The kind of precondition.</param>
 /// <param name="Revisions">
 /// The revisions meant, each at least 1; empty unless the kind names revisions. At most 255.
 /// </param>
 public readonly record struct Precondition(PreconditionKind Kind, ImmutableArray<long> Revisions)
 {
-    /// <summary>Accepts any row, present or absent.</summary>
     public static Precondition None => new(PreconditionKind.None, []);
 
-    /// <summary>Accepts a row that exists.</summary>
     public static Precondition Exists => new(PreconditionKind.Exists, []);
 
     /// <summary>Accepts a row that does not exist.</summary>

@@ -24,7 +24,6 @@ public enum ProgressPart : byte
 /// </summary>
 /// <param name="Created">The revision that created the subscription's row.</param>
 /// <param name="Written">The revision of that row when the record was written.</param>
-/// <param name="Content">What the leader wrote.</param>
 public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<byte> Content)
 {
     private const byte Format = 1;
@@ -42,7 +41,6 @@ public sealed record ProgressRecord(long Created, long Written, ReadOnlyMemory<b
         return new ProgressRecord(reader.I64("created"), reader.I64("written"), record[HeadLength..]);
     }
 
-    /// <summary>Encodes the record.</summary>
     public byte[] ToArray()
     {
         var record = new byte[HeadLength + Content.Length];

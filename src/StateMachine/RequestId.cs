@@ -4,8 +4,6 @@ namespace RaftCluster.StateMachine;
 /// The id of one log entry: 128 random bits that the proposer generates. A waiting caller is completed only by the
 /// entry with its request id, never by another entry that ended up at the expected index.
 /// </summary>
-/// <param name="High">The first 64 bits.</param>
-/// <param name="Low">The last 64 bits.</param>
 public readonly record struct RequestId(ulong High, ulong Low)
 {
     /// <summary>The empty id, which no waiting caller has.</summary>

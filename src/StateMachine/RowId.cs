@@ -1,7 +1,6 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>Identifies a row by the bytes of its table's name and its key.</summary>
-/// <param name="Table">The table's name in UTF-8.</param>
 internal readonly record struct RowId(byte[] Table, byte[] Key)
 {
     /// <summary>

@@ -26,14 +26,12 @@ internal sealed class RowJson
         _needsComma = false;
     }
 
-    /// <summary>Ends an object or an array.</summary>
     public void End(char bracket)
     {
         Raw(bracket);
         _needsComma = true;
     }
 
-    /// <summary>Writes an array's item.</summary>
     public void Item(string value)
     {
         Separate();
@@ -58,7 +56,6 @@ internal sealed class RowJson
         _bytes.Write(json);
     }
 
-    /// <summary>Writes a member.</summary>
     public void Member(string name, long value)
     {
         Name(name);
@@ -69,14 +66,12 @@ internal sealed class RowJson
         _bytes.Advance(length);
     }
 
-    /// <summary>Writes a member.</summary>
     public void Member(string name, bool value)
     {
         Name(name);
         _bytes.Write(value ? "true"u8 : "false"u8);
     }
 
-    /// <summary>What was written.</summary>
     public byte[] ToArray() => _bytes.WrittenSpan.ToArray();
 
     private void Name(string name)

@@ -67,7 +67,6 @@ public static class SiteMutants
     /// <summary>A read returns the session token that it was sent.</summary>
     public const string TokenOmitsReads = "token-omits-reads";
 
-    /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
         ReadWithoutSites,

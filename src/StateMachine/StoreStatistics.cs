@@ -3,16 +3,12 @@ namespace RaftCluster.StateMachine;
 /// <summary>A store's statistics, for metrics. Collecting them reads no files.</summary>
 public sealed record StoreStatistics
 {
-    /// <summary>Empty statistics.</summary>
     public static StoreStatistics None { get; } = new();
 
-    /// <summary>The statistics of each column family.</summary>
     public IReadOnlyList<FamilyStatistics> Families { get; init; } = [];
 
-    /// <summary>The number of running RocksDB compactions.</summary>
     public long RunningCompactions { get; init; }
 
-    /// <summary>The number of running flushes.</summary>
     public long RunningFlushes { get; init; }
 
     /// <summary>Whether writes are stalled until a flush or a compaction finishes.</summary>
@@ -27,13 +23,10 @@ public sealed record StoreStatistics
     /// <summary>How often writes were stopped, since the folder was opened.</summary>
     public long WriteStops { get; init; }
 
-    /// <summary>The bytes in the block cache.</summary>
     public long BlockCacheBytes { get; init; }
 
-    /// <summary>The capacity of the block cache, in bytes.</summary>
     public long BlockCacheCapacity { get; init; }
 
-    /// <summary>The bytes in the cache of written rows.</summary>
     public long WrittenRowBytes { get; init; }
 
     /// <summary>Bytes of memory for indexes and filters outside the cache.</summary>
@@ -42,10 +35,8 @@ public sealed record StoreStatistics
     /// <summary>The number of background failures since the folder was opened.</summary>
     public long BackgroundErrors { get; init; }
 
-    /// <summary>How many outcomes are stored under idempotency keys.</summary>
     public long StoredOutcomes { get; init; }
 
-    /// <summary>The bytes of those outcomes.</summary>
     public long StoredOutcomeBytes { get; init; }
 
     /// <summary>How many range deletes have rows that are not moved into history yet.</summary>
@@ -53,7 +44,6 @@ public sealed record StoreStatistics
 }
 
 /// <summary>The statistics of one column family.</summary>
-/// <param name="Name">Its name, one of a few.</param>
 /// <param name="MemoryBytes">The bytes in its memtables.</param>
 /// <param name="Keys">About how many keys it has.</param>
 /// <param name="NewestFiles">The number of level 0 files, each of which a lookup must check.</param>

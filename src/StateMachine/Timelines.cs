@@ -43,7 +43,6 @@ public enum PositionVerdict
 /// <param name="Revision">The revision up to which the list is complete.</param>
 public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Revision)
 {
-    /// <summary>How many timelines a store lists.</summary>
     public const int MaxCount = 4096;
 
     private const byte Format = 1;

@@ -26,7 +26,6 @@ public static class UploadMutants
     /// <summary>A write that is rejected at one of its rows still stores the rows before that one.</summary>
     public const string HalfWrite = "upload-half-write";
 
-    /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
         IgnoreNumber,

@@ -43,7 +43,6 @@ public abstract record Command(string Table)
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The value, stored unchanged.</param>
     /// <param name="ContentType">The value's media type, at most 255 bytes; null when none was given.</param>
-    /// <param name="When">What must be true of the row.</param>
     public sealed record Put(
         string Table,
         ReadOnlyMemory<byte> Key,
@@ -54,7 +53,6 @@ public abstract record Command(string Table)
 
     /// <summary>Removes a row.</summary>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
-    /// <param name="When">What must be true of the row.</param>
     public sealed record Delete(string Table, ReadOnlyMemory<byte> Key, Precondition When) : Command(Table);
 
     /// <summary>Removes every row of [<paramref name="Start"/>, <paramref name="End"/>), in one revision.</summary>

@@ -11,7 +11,6 @@ internal sealed partial class EntryApplication
 {
     /// <summary>Writes a transaction's changes as one revision. Creates no revision if nothing changed.</summary>
     /// <param name="position">The position before the transaction; updated to the position after it.</param>
-    /// <param name="overlay">The transaction's changes.</param>
     /// <param name="cleared">A range to remove in the same revision; null for none.</param>
     /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
     private void Commit(

@@ -46,10 +46,8 @@ internal sealed partial class EntryApplication
     /// <summary>Whether any shared table gives its rows a home: the one site that may write them.</summary>
     public bool HasHomes => _shared.HasHomes;
 
-    /// <summary>The memory that the guards of all locks take, in bytes.</summary>
     public long MemoryOfGuards => _guards.Memory;
 
-    /// <summary>How many conflicts the rows of shared tables have.</summary>
     public ConflictCounts Conflicts => _shared.Conflicts;
 
     /// <summary>The leases that the last entry created or ended, in order.</summary>

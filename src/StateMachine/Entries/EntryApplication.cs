@@ -45,12 +45,9 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>Applies one entry.</summary>
-    /// <param name="before">The position before it.</param>
     /// <param name="index">The entry's index, above the position's.</param>
     /// <param name="term">The entry's term, not below the position's.</param>
     /// <param name="entry">The entry; empty for one that only Raft itself uses.</param>
-    /// <param name="outcomes">What each transaction did.</param>
-    /// <returns>The position after it.</returns>
     public AppliedPosition Apply(
         in AppliedPosition before,
         long index,

@@ -33,7 +33,6 @@ public static class EntryCodec
     /// <summary>The length of an entry's header, in bytes.</summary>
     public const int HeaderLength = 1 + 16 + 8 + 2;
 
-    /// <summary>The most transactions one entry may hold.</summary>
     public const int MaximumTransactions = ushort.MaxValue;
 
     internal const int LengthPrefix = 4;
@@ -157,7 +156,6 @@ public static class EntryCodec
     /// Encodes a put whose value came in pieces, as from a request's body, copying it once.
     /// </summary>
     /// <param name="contentType">The value's media type; null when none was given.</param>
-    /// <param name="when">What must be true of the row.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
     /// <exception cref="ExpectationException">
     /// Something is beyond a limit of this class: the caller did not check it.
@@ -187,7 +185,6 @@ public static class EntryCodec
     }
 
     /// <summary>Builds a log entry from a header and encoded transactions.</summary>
-    /// <param name="id">The id that identifies the entry.</param>
     /// <param name="time">The leader's time in microseconds since 1970 (UTC); not negative.</param>
     /// <param name="transactions">
     /// What <see cref="EncodeTransaction(Command)"/> made, at most <see cref="MaximumTransactions"/>.

@@ -92,7 +92,6 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         };
     }
 
-    /// <summary>Counts the next transaction.</summary>
     public void Add(in TransactionView transaction)
     {
         if (transaction.Kind is CommandKind.Put or CommandKind.Delete)
@@ -114,7 +113,6 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         _growthFactor = MaxGrowthFactor;
     }
 
-    /// <summary>Counts the removal of a row.</summary>
     public void Remove(RowName row)
     {
         // A lock's row is listed with a lease too, but the end of the lease only releases the lock.

@@ -1,6 +1,5 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Iterates over the transactions of one log entry.</summary>
 public ref struct EntryReader
 {
     private SpanReader _reader;

@@ -106,7 +106,6 @@ public interface IStateMachine : IDisposable
     /// <param name="freeSpace">
     /// The disk space that it may use. If that is not enough for all rows, they stay in place until history is dropped.
     /// </param>
-    /// <param name="stop">Cancelled to end early.</param>
     /// <returns>
     /// The number of rows processed. Less than <paramref name="max"/> means that there is nothing more to do now.
     /// </returns>

@@ -62,7 +62,6 @@ public static class KeyMemoryEstimate
     /// <paramref name="maxBytes"/> bytes of memory.
     /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <param name="maxBytes">The limit in bytes.</param>
     public static bool RemovesMoreThan(ReadOnlyMemory<byte> transaction, IStateMachine store, long maxBytes)
     {
         // The estimate counts only ranges here. The rows of leases that end are counted below.

@@ -15,7 +15,6 @@ public static class KeyProbe
         new Transaction([new TableRequirement(SystemTables.Tables, long.MaxValue)], If: [], Then: [], Else: [])
     );
 
-    /// <summary>Encodes the probe for a key.</summary>
     public static byte[] Encode(IdempotencyOptions key) => EntryCodec.EncodeFramed(key, [], _transaction);
 
     /// <summary>The idempotency key of an encoded transaction; null if it has none.</summary>

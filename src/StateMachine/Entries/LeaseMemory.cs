@@ -16,8 +16,6 @@ public sealed class LeaseMemory
     private readonly Dictionary<long, (long Scanned, long Added)> _known = [];
 
     /// <summary>About how much memory the end of a lease takes after more rows are put on it.</summary>
-    /// <param name="lease">The lease's id.</param>
-    /// <param name="puts">The rows that are put on it.</param>
     /// <param name="budget">The limit in bytes. A result above it always comes from a fresh scan.</param>
     /// <returns>The estimate in bytes; it may be 0 when the lease has all these rows already.</returns>
     public long EstimateWith(

@@ -27,7 +27,6 @@ public static class Notes
     private const string Table = "$notes";
     private const string KvTable = "kv";
 
-    /// <summary>The transaction that records that etcd clients use this cluster.</summary>
     public static Transaction RecordEtcdClients { get; } =
         Transaction.Of(new Operation.Get(Table, EtcdClients.ToArray()));
 
@@ -52,7 +51,6 @@ public static class Notes
 
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
-    /// <summary>Whether etcd's clients have used this cluster.</summary>
     public static bool HasEtcdClients(IRowReader rows) => rows.ReadNote(EtcdClients).Length > 0;
 
     /// <summary>
@@ -75,14 +73,12 @@ public static class Notes
         );
     }
 
-    /// <summary>Encodes the transaction after which generated keys have the id offset.</summary>
     public static byte[] EncodeOffsetKeys() =>
         EntryCodec.EncodeTransactionWithFormat(
             EntryFormats.OfOffsetKeys,
             Transaction.Of(new Operation.Get(Table, OffsetKeys.ToArray()))
         );
 
-    /// <summary>Encodes the transaction that saves a checkpoint.</summary>
     public static byte[] Encode(LeaseCheckpoint checkpoint) =>
         EntryCodec.EncodeTransactionWithFormat(
             EntryFormats.OfLeaseCheckpoints,

@@ -21,8 +21,6 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
     /// Returns why a change exceeds the quota, or null. A change that shrinks a table is always accepted, even if the
     /// table stays over its quota.
     /// </summary>
-    /// <param name="before">The table's current size.</param>
-    /// <param name="change">The change in size.</param>
     public string? FindViolation(string table, TableSize before, TableSize change)
     {
         var after = before + change;
@@ -74,7 +72,6 @@ internal sealed class Quotas
 
     /// <summary>Whether a put leaves its table within its quota.</summary>
     /// <param name="rows">The rows. The put's row must be the one that was last looked up.</param>
-    /// <param name="current">The current metadata of that row.</param>
     public bool Fits(IRowChanges rows, in RowMetadata current, in TransactionView put)
     {
         var table = Names.Of(put.Table);

@@ -14,10 +14,8 @@ namespace RaftCluster.StateMachine;
 /// The wrapped transaction follows, starting with its kind and without a length prefix.
 /// </summary>
 /// <param name="Key">The idempotency key under which the outcome is stored; null for none.</param>
-/// <param name="Fences">The locks that the writer holds.</param>
 public sealed record TransactionFrame(IdempotencyOptions? Key, ImmutableArray<Fence> Fences)
 {
-    /// <summary>The maximum number of fences.</summary>
     public const int MaximumFences = byte.MaxValue;
 
     internal static void Write(ByteWriter writer, IdempotencyOptions? key, ReadOnlySpan<Fence> fences)

@@ -70,7 +70,6 @@ public readonly ref struct TransactionView
     /// <summary>The content type of a put in UTF-8; empty when none was given.</summary>
     public ReadOnlySpan<byte> ContentType { get; }
 
-    /// <summary>The value of a put.</summary>
     public ReadOnlySpan<byte> Value => _tail;
 
     /// <summary>The first key of a range; empty for the first of the table.</summary>

@@ -15,7 +15,6 @@ namespace RaftCluster.StateMachine;
 /// add to the properties while they are enumerated, and each yielded <c>true</c> only marks a step after which the
 /// caller can pause or stop.
 /// </remarks>
-/// <param name="rows">The rows as they are now.</param>
 public sealed class TransactionWork(IRowReader rows)
 {
     /// <summary>The limit of <see cref="Limited"/> for one request.</summary>
@@ -52,7 +51,6 @@ public sealed class TransactionWork(IRowReader rows)
     // The most tombstones that any one scan has skipped.
     private long _maxTombstones;
 
-    /// <summary>All work so far.</summary>
     public long Total { get; private set; }
 
     /// <summary>
@@ -434,7 +432,6 @@ public sealed class TransactionWork(IRowReader rows)
 
         public bool HasStoredLength { get; set; }
 
-        /// <summary>Whether any operation or condition reads it.</summary>
         public bool IsRead { get; set; }
 
         /// <summary>Whether a reading of its value was counted as work, which that of a get is not.</summary>

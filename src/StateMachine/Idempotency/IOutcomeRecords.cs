@@ -6,10 +6,8 @@ namespace RaftCluster.StateMachine.Idempotency;
 /// </summary>
 internal interface IOutcomeRecords
 {
-    /// <summary>The number of records.</summary>
     long Count { get; }
 
-    /// <summary>The total length of the records.</summary>
     long Bytes { get; }
 
     /// <summary>The record under a key; null when there is none.</summary>

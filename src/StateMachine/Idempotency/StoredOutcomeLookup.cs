@@ -7,8 +7,6 @@ public static class StoredOutcomeLookup
     /// Returns the outcome stored under an idempotency key, and the hash of its request; null if there is none or it
     /// has expired.
     /// </summary>
-    /// <param name="rows">A read view.</param>
-    /// <param name="options">The key and the retention time.</param>
     public static (Hash128 RequestHash, Outcome Outcome)? FindStoredOutcome(
         this IRowReader rows,
         IdempotencyOptions options

@@ -27,7 +27,6 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     // The last key that was looked up and not found. Storing its outcome needs no second lookup.
     private (string? Name, byte[] Key) _lastMiss = (null, []);
 
-    /// <summary>Begins an entry.</summary>
     public void Begin()
     {
         _lastOptions = null;
@@ -36,7 +35,6 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     }
 
     /// <summary>Returns the stored outcome of a request; null if there is none or it has expired.</summary>
-    /// <param name="options">The request's key and the retention time.</param>
     /// <param name="now">The entry's time, in microseconds since 1970 (UTC).</param>
     public StoredOutcome? Find(IdempotencyOptions options, long now) =>
         Read(options) is { } stored && !IsExpired(stored.Time, options, now) ? stored : null;

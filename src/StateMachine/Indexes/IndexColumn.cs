@@ -13,7 +13,6 @@ namespace RaftCluster.StateMachine.Indexes;
 /// example, the number column <c>rank</c> is added with the default 5. An older row lacks it, or has a string that a
 /// dropped column of the same name has left. Reads return 5 for both rows, so both are indexed under 5.
 /// </remarks>
-/// <param name="Name">The column's name.</param>
 /// <param name="Type">The name of its format (for a timestamp), or else of its type.</param>
 /// <param name="ShowsNull">Whether a stored null is indexed as null. If not, it is indexed as the fallback.</param>
 /// <param name="Otherwise">

@@ -2,7 +2,6 @@ namespace RaftCluster.StateMachine.Indexes;
 
 /// <summary>An entry of a secondary index.</summary>
 /// <param name="Key">Its own key, which begins with the indexed values.</param>
-/// <param name="Row">The key of its row.</param>
 public readonly record struct IndexEntry(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Row)
 {
     /// <summary>The bytes of both keys.</summary>

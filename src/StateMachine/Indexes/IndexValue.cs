@@ -47,11 +47,9 @@ public static class IndexValue
     /// <summary>Bytes that sort after null, and before every other value.</summary>
     public static ReadOnlySpan<byte> AfterNull => [(byte)Tag.False];
 
-    /// <summary>Whether an encoded value is null.</summary>
     public static bool IsNull(ReadOnlySpan<byte> value) => value[0] == (byte)Tag.Null;
 
     /// <summary>Encodes the value that a query's filter compares with, to find the range of entries to scan.</summary>
-    /// <param name="json">A JSON value.</param>
     /// <param name="ordered">How many of the bytes sort like the value: all but the hash of a cut one.</param>
     public static byte[] Of(ReadOnlyMemory<byte> json, out int ordered)
     {

@@ -4,7 +4,6 @@ namespace RaftCluster.StateMachine.Indexes;
 /// Estimates the memory that the end of a lease needs. All rows of the lease are deleted in one revision, together with
 /// their entries in secondary indexes.
 /// </summary>
-/// <param name="rows">The rows as they are now.</param>
 public sealed class LeasedRowMemory(IRowReader rows)
 {
     // A lease lists its rows table by table, so only the last table is remembered.

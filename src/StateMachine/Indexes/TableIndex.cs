@@ -5,7 +5,6 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Indexes;
 
-/// <summary>Whether an index can be read.</summary>
 public enum IndexState : byte
 {
     /// <summary>Writes maintain it, and some older rows have no entry yet.</summary>
@@ -33,10 +32,8 @@ public enum IndexState : byte
 /// <param name="IsUnique">Whether no two rows may have the same values, unless one of those is null.</param>
 public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn> Columns, bool IsUnique)
 {
-    /// <summary>The maximum number of indexes of one table.</summary>
     public const int MaxPerTable = 16;
 
-    /// <summary>The maximum number of columns of one index.</summary>
     public const int MaxColumns = 8;
 
     private const byte Format = 1;
@@ -44,7 +41,6 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     /// <summary>The system table of its entries.</summary>
     public string Entries { get; } = SystemTables.EntriesOf(Id);
 
-    /// <summary>Whether it can be read.</summary>
     public IndexState State { get; init; } = IndexState.Building;
 
     /// <summary>While it is built: the rows before this key have their entries.</summary>

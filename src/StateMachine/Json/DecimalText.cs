@@ -119,9 +119,7 @@ internal readonly struct DecimalText
         XxHash3.HashToUInt64(SignificantDigits, (long)seed + (Sign() * ((4 * Magnitude) + 1)));
 
     /// <summary>Adds exactly. The sum has as many decimals as the operand with more: 1.50 + 1 is 2.50.</summary>
-    /// <param name="other">What is added.</param>
     /// <param name="sum">The sum, without an exponent.</param>
-    /// <param name="maxIntegerDigits">The maximum number of digits before the point.</param>
     /// <returns>False if an operand or the sum exceeds the limit.</returns>
     public bool TryAdd(in DecimalText other, out byte[] sum, int maxIntegerDigits = MaximumDigits)
     {

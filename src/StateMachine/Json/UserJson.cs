@@ -8,7 +8,6 @@ namespace RaftCluster.StateMachine.Json;
 /// <summary>Parses JSON from users, which may be invalid, and writes JSON strings with stable bytes.</summary>
 internal static class UserJson
 {
-    /// <summary>The maximum nesting depth of arrays and objects.</summary>
     public const int MaximumDepth = 64;
 
     /// <summary>

@@ -50,10 +50,8 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     /// </summary>
     public ImmutableArray<string> On { get; init; } = [];
 
-    /// <summary>The key of a lease's row.</summary>
     public static byte[] KeyOf(long id) => Encoding.ASCII.GetBytes(id.ToString(NumberFormatInfo.InvariantInfo));
 
-    /// <summary>The lease id in a row's key.</summary>
     public static long IdOf(ReadOnlySpan<byte> key)
     {
         Expect.That(
@@ -132,7 +130,6 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         };
     }
 
-    /// <summary>Encodes the value of the lease's row.</summary>
     public byte[] ToJson()
     {
         var json = new RowJson();

@@ -28,7 +28,6 @@ internal sealed class Guards
 
     public Guards() => _tablesBySpan = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
 
-    /// <summary>Whether any lock has a guard.</summary>
     public bool Any => _tables.Count > 0;
 
     /// <summary>The approximate memory of all guards, in bytes. Safe from any thread.</summary>

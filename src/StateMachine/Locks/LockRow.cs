@@ -23,7 +23,6 @@ public sealed record LockRow(
     ImmutableArray<LockWaiter> Waiters
 )
 {
-    /// <summary>The maximum number of waiters for one lock.</summary>
     public const int MaximumWaiters = 1024;
 
     /// <summary>The maximum number of guards of one lock, including those that its waiters request.</summary>
@@ -99,7 +98,6 @@ public sealed record LockRow(
         }
     }
 
-    /// <summary>The row's value.</summary>
     public byte[] ToJson()
     {
         var json = new RowJson();
@@ -170,13 +168,11 @@ public sealed record LockRow(
 }
 
 /// <summary>The holder of a lock.</summary>
-/// <param name="Owner">The owner name in the request.</param>
 /// <param name="Lease">The lease whose end releases the lock.</param>
 /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
 public sealed record LockHolder(string Owner, long Lease, long Since);
 
 /// <summary>A waiter in a lock's queue.</summary>
-/// <param name="Owner">The owner name in the request.</param>
 /// <param name="Lease">The lease whose end cancels the wait or, once granted, releases the lock.</param>
 /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
 /// <param name="Guards">The guards to add when this waiter gets the lock.</param>

@@ -253,7 +253,6 @@ public abstract partial record OperationResult
     /// <summary>The caller waits for the lock.</summary>
     /// <param name="Position">The position in the queue; 1 for the next to get the lock.</param>
     /// <param name="Lease">The lease whose end cancels the wait.</param>
-    /// <param name="Holder">The current holder.</param>
     /// <param name="SinceMicros">Since when it is held, in microseconds since 1970 (UTC).</param>
     public sealed record LockQueued(int Position, long Lease, string Holder, long Fence, long SinceMicros)
         : OperationResult
@@ -278,7 +277,6 @@ public abstract partial record OperationResult
     }
 
     /// <summary>Another owner holds the lock.</summary>
-    /// <param name="Holder">The current holder.</param>
     /// <param name="SinceMicros">Since when, in microseconds since 1970 (UTC).</param>
     public sealed record LockTaken(string Holder, long Fence, long SinceMicros) : OperationResult
     {

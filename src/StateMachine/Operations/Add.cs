@@ -11,7 +11,6 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public enum HiddenValues
 {
-    /// <summary>None.</summary>
     None = 0,
 
     /// <summary>All but numbers and null. This is for a nullable column.</summary>
@@ -285,7 +284,6 @@ public abstract partial record OperationResult
 {
     /// <summary>Something was added to a number.</summary>
     /// <param name="Value">The number it is now, in decimal digits without an exponent.</param>
-    /// <param name="Version">The row's version afterwards.</param>
     public sealed record Added(ReadOnlyMemory<byte> Value, long Version) : OperationResult
     {
         internal static Added Read(scoped ref SpanReader reader) =>

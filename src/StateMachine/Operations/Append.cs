@@ -10,7 +10,6 @@ public abstract partial record Operation
     /// type.
     /// </summary>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
-    /// <param name="Value">The bytes to add.</param>
     /// <param name="ContentType">The media type for a newly created row; null for none.</param>
     /// <param name="MaxLength">
     /// The maximum length of the resulting value. The entry carries the leader's limit, so that all replicas decide

@@ -10,8 +10,6 @@ public abstract partial record Operation
     /// the first operation.
     /// </summary>
     /// <param name="If">What must all be true for <paramref name="Then"/>; an empty list is true.</param>
-    /// <param name="Then">The operations to run if all conditions hold.</param>
-    /// <param name="Else">The operations to run otherwise.</param>
     /// <remarks>Every operation must name a table. This one has none of its own, so it passes a placeholder.</remarks>
     public sealed record Choose(
         ImmutableArray<Condition> If,
@@ -87,7 +85,6 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>What <see cref="Operation.Choose"/> did.</summary>
-    /// <param name="Succeeded">Whether its conditions were true.</param>
     /// <param name="Results">What each operation of the branch did, in their order.</param>
     public sealed record Chosen(bool Succeeded, ImmutableArray<OperationResult> Results) : OperationResult
     {

@@ -12,7 +12,6 @@ public abstract partial record Operation
     /// then it starts again. The result of a drop is <c>Deleted</c>. That of a definition reuses <c>Merged</c>, which
     /// here says whether the name is new.
     /// </summary>
-    /// <param name="Table">The table of the rows.</param>
     /// <param name="Name">The index's name, which has the limits of a table's.</param>
     /// <param name="Columns">The names of its columns. With none, the index is dropped.</param>
     /// <param name="IsUnique">Whether no two rows may have the same values.</param>

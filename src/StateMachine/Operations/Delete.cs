@@ -40,7 +40,6 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>A row was removed, if there was one.</summary>
-    /// <param name="Existed">Whether the row existed.</param>
     public sealed record Deleted(bool Existed) : OperationResult
     {
         internal static Deleted Read(scoped ref SpanReader reader) => new(reader.Flag("existed"));

@@ -10,8 +10,6 @@ namespace RaftCluster.StateMachine;
 /// writes offline. If the device retries that upload, it gets this outcome, and nothing is applied again.
 /// </summary>
 /// <param name="Number">The upload's number. A device counts its uploads from 1.</param>
-/// <param name="Hash">The hash of the upload's bytes.</param>
-/// <param name="Rejected">The upload's writes that were rejected.</param>
 /// <param name="Token">The name of the access token whose quota this row counts against; null for none.</param>
 internal sealed record DeviceRecord(
     long Number,
@@ -29,7 +27,6 @@ internal sealed record DeviceRecord(
     /// <summary>A rejection that names more columns than this is stored without its detail and columns too.</summary>
     private const int MaxColumns = 1000;
 
-    /// <summary>Represents a device that has uploaded nothing.</summary>
     public static DeviceRecord None { get; } = new(Number: 0, Hash: default, Rejected: []);
 
     /// <summary>Sorts rejections by write, and trims them to a size that can be stored permanently.</summary>

@@ -10,11 +10,7 @@ public abstract partial record Operation
     /// One step of a build for which the leader has sorted the entries. It adds those that their rows still have. The
     /// store gets them in its own order, so an entry costs the same in an index of any size.
     /// </summary>
-    /// <param name="Table">The table of the rows.</param>
-    /// <param name="Index">The index's id.</param>
     /// <param name="ReadAt">A revision at which each of the rows had its entry.</param>
-    /// <param name="Entries">The next entries.</param>
-    /// <param name="IsLast">Whether the leader has reached the end.</param>
     public sealed record FillIndex(
         string Table,
         long Index,

@@ -10,7 +10,6 @@ public abstract partial record Operation
     /// Leaves a lock's queue. An owner that has meanwhile been granted the lock keeps it. The node proposes this as a
     /// fallback, when it has failed to remove several departing waiters together.
     /// </summary>
-    /// <param name="Owner">The waiting owner.</param>
     public sealed record LeaveQueue(string Name, string Owner) : Operation(SystemTables.Locks)
     {
         internal override OperationKind Kind => OperationKind.LeaveQueue;

@@ -49,7 +49,6 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>What <see cref="Operation.MergeRow"/> did.</summary>
-    /// <param name="Changed">Whether the record contained anything new.</param>
     public sealed record Merged(bool Changed) : OperationResult
     {
         internal static Merged Read(scoped ref SpanReader reader) => new(reader.Flag("changed"));

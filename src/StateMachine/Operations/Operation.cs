@@ -30,7 +30,6 @@ public abstract partial record Operation(string Table)
     /// </summary>
     public abstract TouchedKeys[] Touches();
 
-    /// <summary>Describes the operation in a few words.</summary>
     public string Describe() => $"{Label} {Details()}";
 
     /// <summary>Describes the operation as a JSON object, without row values.</summary>

@@ -9,10 +9,6 @@ namespace RaftCluster.StateMachine;
 /// Runs the operations of one transaction in order, and checks the guards for each. A guard is a key prefix that only
 /// the holder of a lock may write. A writer shows that it holds the lock by its fence: the number of its grant.
 /// </summary>
-/// <param name="rows">The rows, with the changes of the earlier operations.</param>
-/// <param name="guards">The guards of all locks.</param>
-/// <param name="fences">The locks that the writer holds.</param>
-/// <param name="shared">Which tables are shared with other clusters.</param>
 /// <param name="decisions">
 /// For each nested transaction, in execution order, whether its conditions hold. They are all evaluated before any
 /// operation runs. Null if there are no nested transactions.

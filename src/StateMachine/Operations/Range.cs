@@ -14,9 +14,7 @@ public abstract partial record Operation
     /// <param name="Limit">
     /// The maximum number of rows to return; at least 1. More than 1,000 needs a later entry format.
     /// </param>
-    /// <param name="KeysOnly">Whether to return the rows with empty values.</param>
     /// <param name="CountOnly">Whether to count all rows, ignoring the limit, and return none.</param>
-    /// <param name="Descending">From the last key to the first.</param>
     public sealed record Range(
         string Table,
         ReadOnlyMemory<byte> Start,
@@ -161,7 +159,6 @@ public abstract partial record OperationResult
     /// <summary>Rows were read.</summary>
     /// <param name="Rows">The rows in the requested order; without values if only keys were requested.</param>
     /// <param name="Count">The number of rows returned; for a count, the number in the range.</param>
-    /// <param name="More">Whether more rows exist beyond the limit.</param>
     public sealed record Ranged(ImmutableArray<Row> Rows, long Count, bool More) : OperationResult
     {
         internal static Ranged Read(scoped ref SpanReader reader, bool isLong)

@@ -12,7 +12,6 @@ internal sealed class ReadAllowance
     private long _bytesLeft = Transaction.MaximumResultBytes;
     private long _rowsLeft = Transaction.MaximumRowsScanned;
 
-    /// <summary>The number of rows scanned so far.</summary>
     public long RowsScanned => Transaction.MaximumRowsScanned - _rowsLeft;
 
     /// <summary>About how many bytes the response has.</summary>

@@ -122,7 +122,6 @@ public abstract partial record Operation
 public abstract partial record OperationResult
 {
     /// <summary>The result of releasing a lock or leaving its queue.</summary>
-    /// <param name="Released">Whether there was anything to release.</param>
     public sealed record LockReleased(bool Released) : OperationResult
     {
         internal static LockReleased Read(scoped ref SpanReader reader) => new(reader.Flag("released"));

@@ -9,7 +9,6 @@ public abstract partial record Operation
     /// Replaces one of the records that a subscription stores outside the rows, such as its position or its webhook's
     /// secrets, or adds a delta to its position. This creates no revision.
     /// </summary>
-    /// <param name="Name">The subscription.</param>
     /// <param name="Part">Which record; none to only check the term and the definition.</param>
     /// <param name="Content">The record's content; empty to remove the record. Log dumps never show it.</param>
     /// <param name="Term">The leader's term: in an entry of another term the transaction fails. 0 for any.</param>

@@ -15,14 +15,11 @@ public abstract partial record Operation
     /// entries that a large range delete has left behind. The leader has found the keys, so that applying a step scans
     /// nothing. It misses no row that is written meanwhile, because every write updates the index itself.
     /// </remarks>
-    /// <param name="Table">The table of the rows.</param>
-    /// <param name="Index">The index's id.</param>
     /// <param name="StaleAt">
     /// 0 for a build. For a sweep, the revision of the last range delete before it began
     /// (<see cref="TableIndex.StaleAt"/>).
     /// </param>
     /// <param name="Keys">For a build, the next rows in key order. For a sweep, entries that seemed stale.</param>
-    /// <param name="IsLast">Whether the leader has reached the end.</param>
     public sealed record StepIndex(
         string Table,
         long Index,

@@ -3,7 +3,6 @@ namespace RaftCluster.StateMachine;
 /// <summary>One row, or a range of rows, that an operation or a condition reads or writes.</summary>
 /// <param name="Start">The row's key, or the first key of the range.</param>
 /// <param name="End">The exclusive end of the range, empty for no bound; null for one row.</param>
-/// <param name="Writes">Whether the rows may change.</param>
 public readonly record struct TouchedKeys(
     string Table,
     ReadOnlyMemory<byte> Start,
@@ -11,10 +10,8 @@ public readonly record struct TouchedKeys(
     bool Writes
 )
 {
-    /// <summary>One row.</summary>
     public static TouchedKeys Row(string table, ReadOnlyMemory<byte> key, bool writes) => new(table, key, null, writes);
 
-    /// <summary>A range of rows.</summary>
     public static TouchedKeys Rows(string table, KeyRange range, bool writes) =>
         new(table, range.Start, range.End, writes);
 

@@ -10,8 +10,6 @@ namespace RaftCluster.StateMachine;
 /// The table definitions that the request was validated against. If one has changed since, the transaction fails.
 /// </param>
 /// <param name="If">What must all be true for <paramref name="Then"/>; an empty list is true.</param>
-/// <param name="Then">The operations to run if all conditions hold.</param>
-/// <param name="Else">The operations to run otherwise.</param>
 public sealed record Transaction(
     ImmutableArray<TableRequirement> Requires,
     ImmutableArray<Condition> If,
@@ -22,7 +20,6 @@ public sealed record Transaction(
     /// <summary>The maximum number of operations in both branches together, and also of conditions.</summary>
     public const int MaximumOperations = 1024;
 
-    /// <summary>The maximum number of required definitions.</summary>
     public const int MaximumRequirements = 1024;
 
     /// <summary>The maximum total bytes that the reads of one transaction may return.</summary>
@@ -34,8 +31,6 @@ public sealed record Transaction(
     /// <summary>The maximum length of a value that a patch or an addition produces.</summary>
     public const int MaximumComputedValueLength = 4 << 20;
 
-    /// <summary>A transaction without conditions.</summary>
-    /// <param name="operations">The operations to run.</param>
     public static Transaction Of(params ReadOnlySpan<Operation> operations) => new([], [], [.. operations], []);
 }
 

@@ -291,7 +291,6 @@ public abstract partial record Operation
     }
 }
 
-/// <summary>The result of an upload as a whole.</summary>
 public enum UploadState : byte
 {
     /// <summary>Its writes were applied or rejected just now.</summary>
@@ -307,9 +306,7 @@ public enum UploadState : byte
 public abstract partial record OperationResult
 {
     /// <summary>The result of an upload.</summary>
-    /// <param name="State">Whether it was applied, replayed or out of step.</param>
     /// <param name="Number">The number of the device's last accepted upload; 0 for none.</param>
-    /// <param name="Hash">The hash of that upload.</param>
     /// <param name="FirstRevision">For a replay, the revision that the upload created; otherwise 0.</param>
     /// <param name="Rejected">The writes that were rejected, in order.</param>
     public sealed record Uploaded(

@@ -15,7 +15,6 @@ public enum RejectionKind : byte
     /// <summary>The token does not cover a row.</summary>
     Forbidden = 3,
 
-    /// <summary>There is no such table.</summary>
     TableAbsent = 4,
 
     /// <summary>A row would be too long, or all of them together.</summary>
@@ -34,9 +33,7 @@ public enum RejectionKind : byte
 /// <summary>A rejected write, none of whose rows was changed.</summary>
 /// <param name="Write">The index of the write in the upload.</param>
 /// <param name="Row">The index, within the write, of the first rejected row.</param>
-/// <param name="Kind">Why.</param>
 /// <param name="Detail">A message for people; empty if the kind is enough.</param>
-/// <param name="Columns">The columns that are in conflict.</param>
 public sealed record UploadRejection(
     int Write,
     int Row,
@@ -48,7 +45,6 @@ public sealed record UploadRejection(
 /// <summary>The device that sends an upload.</summary>
 /// <param name="Key">Its key in <see cref="SystemTables.Devices"/>.</param>
 /// <param name="Number">The upload's number; a device's first is 1.</param>
-/// <param name="Hash">The hash of the upload's bytes.</param>
 public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128 Hash)
 {
     /// <summary>The token whose quota its outcome counts against; null for none.</summary>
@@ -56,7 +52,6 @@ public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128
 }
 
 /// <summary>How much of <see cref="SystemTables.Devices"/> one token may fill.</summary>
-/// <param name="Devices">The maximum number of devices whose last upload used this token.</param>
 /// <param name="Bytes">The maximum total bytes of their outcomes, not counting the first 512 of each.</param>
 public sealed record DeviceQuota(string Token, long Devices, long Bytes);
 

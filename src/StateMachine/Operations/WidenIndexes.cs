@@ -10,7 +10,6 @@ public abstract partial record Operation
     /// Follows a definition that makes indexed columns nullable, so that their indexes do not fail. The entries stay
     /// valid, because the leader has checked that no row has a hidden null in those columns.
     /// </summary>
-    /// <param name="Table">The table of the rows.</param>
     public sealed record WidenIndexes(string Table) : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.WidenIndexes;

@@ -1,8 +1,6 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>A row that a transaction changed.</summary>
-/// <param name="id">The row's table and key.</param>
-/// <param name="before">The row's metadata before the transaction.</param>
 internal sealed class OverlayRow(RowId id, in RowMetadata before)
 {
     public static IComparer<OverlayRow> Order { get; } =

@@ -27,7 +27,6 @@ internal sealed class OverlayTable(byte[] name)
     /// <summary>The rows of a range, in ascending or descending key order.</summary>
     /// <param name="start">The inclusive start.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
-    /// <param name="descending">Whether the last comes first.</param>
     public IEnumerable<OverlayRow> Between(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending)
     {
         if (_rows is null)

@@ -1,8 +1,6 @@
 namespace RaftCluster.StateMachine.Replay;
 
 /// <summary>A transaction as a change log recorded it, without its changes.</summary>
-/// <param name="Term">The term of its log entry.</param>
-/// <param name="Index">The index of its log entry.</param>
 /// <param name="Time">The leader's timestamp, in microseconds since 1970 (UTC).</param>
 public readonly record struct RecordedTransaction(long Revision, long Term, long Index, long Time);
 

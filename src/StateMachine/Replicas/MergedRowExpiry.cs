@@ -72,8 +72,6 @@ public static class MergedRowExpiry
     /// 10:00. In the merge, Q survives and P is dropped. But P's expiry was set later (11:00), so Q gets it: 13:00.
     /// </remarks>
     /// <param name="merged">The merge of two records of a row.</param>
-    /// <param name="first">The first of them.</param>
-    /// <param name="second">The second of them.</param>
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow first, MergedRow second)
     {
         if (!merged.IsBranched)

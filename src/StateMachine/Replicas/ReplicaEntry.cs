@@ -1,15 +1,11 @@
 namespace RaftCluster.StateMachine.Replicas;
 
-/// <summary>The kinds of changes to a replica's store.</summary>
 public enum ReplicaChangeKind : byte
 {
-    /// <summary>Stores a row's record.</summary>
     Put = 1,
 
-    /// <summary>Removes a row's record.</summary>
     Remove = 2,
 
-    /// <summary>Removes a table with all its records.</summary>
     DropTable = 3,
 
     /// <summary>Stores metadata about the replica itself.</summary>
@@ -30,14 +26,11 @@ public sealed class ReplicaEntry
 
     private readonly ByteWriter _writer = new();
 
-    /// <summary>Starts an empty entry.</summary>
     public ReplicaEntry() => _writer.U8(Format);
 
-    /// <summary>How many changes it has.</summary>
     public int Count { get; private set; }
 
     /// <summary>Adds a change.</summary>
-    /// <param name="kind">The kind of change.</param>
     /// <param name="key">Its key; for a table, the prefix of all its keys.</param>
     /// <param name="value">The record or the metadata; empty for the other kinds.</param>
     public void Add(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value = default)
@@ -51,11 +44,9 @@ public sealed class ReplicaEntry
         }
     }
 
-    /// <summary>Returns the encoded entry.</summary>
     public byte[] End() => _writer.End();
 
     /// <summary>Reads the changes one after the other.</summary>
-    /// <param name="each">Called with the kind, key and value of each change.</param>
     /// <exception cref="ExpectationException">The entry is damaged, or in an unknown format.</exception>
     public static void Read(ReadOnlySpan<byte> entry, ReplicaChangeReader each)
     {
@@ -74,6 +65,5 @@ public sealed class ReplicaEntry
 }
 
 /// <summary>Receives one change of a <see cref="ReplicaEntry"/>.</summary>
-/// <param name="kind">The kind of change.</param>
 /// <param name="value">The record or the metadata; empty for the other kinds.</param>
 public delegate void ReplicaChangeReader(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);

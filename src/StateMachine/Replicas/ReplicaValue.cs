@@ -64,7 +64,6 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         return this with { TtlMs = ttl == 0 ? 1 : ttl };
     }
 
-    /// <summary>Writes the content.</summary>
     public byte[] Encode()
     {
         var kind = this switch
@@ -94,7 +93,6 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         return content;
     }
 
-    /// <summary>Whether <see cref="Read"/> accepts a content.</summary>
     public static bool IsReadable(ReadOnlySpan<byte> content) =>
         content switch
         {

@@ -19,7 +19,6 @@ public static class StorageKeys
     /// <summary>The length of the partition id before a row's key.</summary>
     public const int PrefixLength = 8;
 
-    /// <summary>The maximum number of partitions of a placed table.</summary>
     public const int MaxPartitions = 1 << NumberBits;
 
     /// <summary>A placed table must be created below this revision, so that the ids of its partitions fit.</summary>
@@ -28,7 +27,6 @@ public static class StorageKeys
     private const int NumberBits = 10;
     private const long PlacedBit = 1L << 62;
 
-    /// <summary>A row's storage key.</summary>
     public static byte[] Of(long partition, ReadOnlySpan<byte> key)
     {
         var storageKey = new byte[PrefixLength + key.Length];
@@ -37,14 +35,11 @@ public static class StorageKeys
         return storageKey;
     }
 
-    /// <summary>The table id in a storage key.</summary>
     public static long TableOf(ReadOnlySpan<byte> storageKey) => TableOf(PartitionOf(storageKey));
 
-    /// <summary>The table id of a partition.</summary>
     public static long TableOf(long partition) =>
         IsPlaced(partition) ? (partition - PlacedBit) >> NumberBits : partition;
 
-    /// <summary>The partition id in a storage key.</summary>
     public static long PartitionOf(ReadOnlySpan<byte> storageKey) => BinaryPrimitives.ReadInt64BigEndian(storageKey);
 
     /// <summary>The id of a placed table's partition.</summary>
@@ -52,7 +47,6 @@ public static class StorageKeys
     /// <param name="number">The partition's number, from 0 on.</param>
     public static long Partition(long table, int number) => PlacedBit + (table << NumberBits) + number;
 
-    /// <summary>The number of a partition in its placed table.</summary>
     public static int NumberOf(long partition) => (int)(partition & (MaxPartitions - 1));
 
     /// <summary>
@@ -66,6 +60,5 @@ public static class StorageKeys
     /// </summary>
     public static byte[] MetadataKeyOf(long partition) => [0, .. Of(partition, [])];
 
-    /// <summary>Whether a partition is one of a placed table.</summary>
     public static bool IsPlaced(long partition) => partition >= PlacedBit;
 }

@@ -14,7 +14,6 @@ public sealed class ConflictCounts
     private readonly long[] _found = new long[ConflictRules.Names.Count];
     private long _open;
 
-    /// <summary>An instance without conflicts.</summary>
     public static ConflictCounts None { get; } = new();
 
     /// <summary>The number of rows with concurrent versions.</summary>

@@ -67,9 +67,6 @@ internal static class ExpiredWrites
     /// merge has revived them, or either record has removed them for good.
     /// </summary>
     /// <param name="expiries">The expiries of the merge's result.</param>
-    /// <param name="merged">The result.</param>
-    /// <param name="first">One record.</param>
-    /// <param name="other">The other one.</param>
     public static Expiries AfterMerge(Expiries expiries, RowVersions merged, SharedRecord first, SharedRecord other)
     {
         if (first.Expiries.IsEmpty && other.Expiries.IsEmpty)

@@ -34,10 +34,8 @@ public sealed class Expiries
 
     private Expiries(ImmutableSortedDictionary<Stamp, Expiry> byStamp) => _byStamp = byStamp;
 
-    /// <summary>No version expires.</summary>
     public static Expiries None { get; } = new(ImmutableSortedDictionary<Stamp, Expiry>.Empty);
 
-    /// <summary>Whether no version expires.</summary>
     public bool IsEmpty => _byStamp.IsEmpty;
 
     /// <summary>When a version expires; never if it is not listed.</summary>
@@ -196,7 +194,6 @@ public sealed class Expiries
         return retained;
     }
 
-    /// <summary>Whether a version has this expiry.</summary>
     public bool Has(Expiry expiry) => _byStamp.ContainsValue(expiry);
 
     /// <summary>Whether both have the same deadlines.</summary>

@@ -42,7 +42,6 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// <summary>The expiry of a version that never expires. It is the default value.</summary>
     internal static Expiry Never => default;
 
-    /// <summary>Whether the version never expires.</summary>
     public bool IsNever => Deadline == 0;
 
     /// <summary>Whether the version is on a client's lease. Only the site of that lease knows when it ends.</summary>

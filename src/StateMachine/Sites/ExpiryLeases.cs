@@ -103,9 +103,7 @@ public static partial class ExpiryLeases
         Find(rows, id) is { } lease ? ExpiryToSend(id, lease, rows.Time) : Expiry.Never;
 
     /// <summary>The expiry to record for a local write of a row.</summary>
-    /// <param name="shared">The shared tables.</param>
     /// <param name="id">The lease that the row is on now; 0 for none.</param>
-    /// <param name="recordKey">The key of the row's record.</param>
     internal static Expiry ExpiryOfWrite(Overlay rows, SharedTables shared, long id, byte[] recordKey)
     {
         if (Find(rows, id) is not { Implicit: true } lease)

@@ -20,8 +20,6 @@ internal static class MergedWrites
 
     /// <summary>Returns a row's record after a local put or delete.</summary>
     /// <param name="rows">The transaction's rows, in which the other sites' page formats are looked up.</param>
-    /// <param name="shared">The shared tables.</param>
-    /// <param name="before">The row before the write.</param>
     /// <param name="value">The new value; null to delete the row.</param>
     public static RowVersions Write(
         Overlay rows,

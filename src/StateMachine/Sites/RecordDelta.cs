@@ -45,12 +45,10 @@ public sealed class RecordDelta
         _steps = delta[reader.Offset..];
     }
 
-    /// <summary>The row's key.</summary>
     public ReadOnlyMemory<byte> Key { get; }
 
     /// <summary>Encodes a record as a delta.</summary>
     /// <param name="record">The record, as it would be sent.</param>
-    /// <param name="previous">The row's previous record.</param>
     /// <returns>Null if there is no base, or the delta would not save half of the bytes.</returns>
     public static byte[]? Encode(ReadOnlyMemory<byte> record, ReadOnlyMemory<byte> previous)
     {

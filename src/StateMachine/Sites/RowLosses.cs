@@ -21,7 +21,6 @@ namespace RaftCluster.StateMachine.Sites;
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
     /// <summary>Stores a version that lost, here or at another site.</summary>
-    /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null when they are unknown.</param>
     /// <param name="copiedFrom">If it came in a full copy of the table, the sending site's id; otherwise 0.</param>
     public void Store(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
@@ -67,7 +66,6 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// Stores a version that has just lost at another site. It is skipped if the local row has seen it and has since
     /// replaced it, so that a lost version that was dropped here does not return.
     /// </summary>
-    /// <param name="received">The version.</param>
     /// <param name="sender">The id of the site that sent it.</param>
     public void StoreFromRemote(SharedRecord received, ulong sender)
     {
@@ -113,8 +111,6 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <summary>
     /// Drops the lost versions that the writer of <paramref name="remote"/> replaced before it knew that they lost.
     /// </summary>
-    /// <param name="local">The local row.</param>
-    /// <param name="remote">The row at the other site.</param>
     /// <param name="losesAgain">
     /// Only for a row that is merged by columns. It returns whether a later write of the same origin loses in this
     /// merge too. That one is stored with the complete row, so the earlier one need not be kept.

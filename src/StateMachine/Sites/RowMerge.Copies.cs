@@ -16,7 +16,6 @@ internal readonly partial struct RowMerge
 {
     /// <summary>Whether the merged row shows only the local write, or copies of it.</summary>
     /// <param name="local">The row before the merge.</param>
-    /// <param name="result">The merged row.</param>
     private bool HasNothingFromOtherSites(RowVersions local, RowVersions result)
     {
         var newest = result.Newest!;

@@ -47,7 +47,6 @@ internal readonly partial struct RowMerge
     /// </summary>
     /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
     /// <param name="local">The row before the merge.</param>
-    /// <param name="result">The merged row.</param>
     /// <param name="expiries">The expiries of the merged row. A client's lease that is kept is added to them.</param>
     private bool TryKeepLease(
         long currentLease,

@@ -18,7 +18,6 @@ public sealed partial record SharedRecord
     /// Merges its versions with those of another record of the row. Each side first revives its expired writes for
     /// which the other has a later deadline.
     /// </summary>
-    /// <param name="other">The other record.</param>
     /// <param name="revives">
     /// False for older merge rules, under which an expired write returns only if it was the row's only version.
     /// </param>

@@ -83,11 +83,9 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
                 )
             );
 
-    /// <summary>The <see cref="Sender"/> of a stored record, without reading the rest.</summary>
     public static ulong SenderOf(ReadOnlySpan<byte> record) =>
         record[0] >= FormatWithSender ? BinaryPrimitives.ReadUInt64LittleEndian(record[1..]) : 0;
 
-    /// <summary>The <see cref="Expiries"/> of a stored record, without reading the rest.</summary>
     public static Expiries ExpiriesOf(ReadOnlySpan<byte> record)
     {
         if (record[0] < FormatWithExpiries)
@@ -162,7 +160,6 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
             Versions = ReplicaRecord.Read(versions),
         };
 
-    /// <summary>The <see cref="Key"/> of a record, without decoding its versions.</summary>
     public static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> record) => ReadWithoutVersions(record, out _).Key;
 
     /// <summary>Whether two records have the same expiries, and the same bytes for their versions.</summary>

@@ -36,7 +36,6 @@ internal sealed class SharedTable(string name)
 
     public string Name => name;
 
-    /// <summary>How concurrent versions of a row are resolved.</summary>
     public ConflictRule Rule { get; private init; }
 
     /// <summary>The merge rules of the columns that have one; null unless the table merges by columns.</summary>
@@ -52,7 +51,6 @@ internal sealed class SharedTable(string name)
     public IReadOnlyDictionary<string, ColumnForm> Forms { get; private init; } =
         ImmutableDictionary<string, ColumnForm>.Empty;
 
-    /// <summary>The names of the sites that share it.</summary>
     public ImmutableArray<string> Sites { get; private init; } = [];
 
     /// <summary>Which one site (the home) may write each row; null if all sites may write.</summary>

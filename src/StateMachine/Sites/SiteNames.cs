@@ -56,7 +56,6 @@ public sealed class SiteNames
         return found;
     }
 
-    /// <summary>Whether an origin belongs to this site.</summary>
     public bool IsLocal(ulong origin) => _localName is not null && NameHashIn(origin) == HashOf(_localName);
 
     /// <summary>A site's name; the origin in hexadecimal if the site is no longer known.</summary>

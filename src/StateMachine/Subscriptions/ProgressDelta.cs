@@ -38,7 +38,6 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
     /// </summary>
     public EventPosition RefilledUpTo { get; init; }
 
-    /// <summary>Whether a record's content is a delta.</summary>
     public static bool IsDelta(ReadOnlySpan<byte> content) => content is [Format, ..];
 
     /// <summary>Merges a snapshot and the deltas after it into one snapshot.</summary>
@@ -137,7 +136,6 @@ public sealed record ProgressDelta(SubscriptionProgress Changed)
         return Changed with { Parked = [.. lanes.Where(parked => parked.From < Changed.Reached)] };
     }
 
-    /// <summary>Encodes the delta.</summary>
     public byte[] ToArray()
     {
         var writer = new ByteWriter();

@@ -4,7 +4,6 @@ namespace RaftCluster.StateMachine.Subscriptions;
 
 /// <summary>An unfinished event.</summary>
 /// <param name="Place">The event's position.</param>
-/// <param name="Attempts">How many attempts have failed.</param>
 /// <param name="Due">The time of the next attempt, in milliseconds since 1970 (UTC); 0 for at once.</param>
 /// <param name="Claim">The claim that holds it; 0 for none.</param>
 /// <param name="Returned">The last claim whose worker returned it; 0 for none.</param>
@@ -119,7 +118,6 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         };
     }
 
-    /// <summary>Encodes the progress.</summary>
     public byte[] ToArray()
     {
         var writer = new ByteWriter();

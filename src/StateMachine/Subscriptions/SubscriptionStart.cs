@@ -11,18 +11,15 @@ namespace RaftCluster.StateMachine.Subscriptions;
 /// <param name="From">The first revision; 0 for all rows first; null for the next change.</param>
 public sealed record SubscriptionStart(long? From)
 {
-    /// <summary>The key of a subscription's row.</summary>
     public static byte[] KeyOf(string name) => Encoding.UTF8.GetBytes($"{name}/start");
 
     /// <summary>The subscription name in a start row's key; null for other rows of the table.</summary>
     public static string? NameOf(ReadOnlySpan<byte> key) =>
         key.EndsWith("/start"u8) ? Encoding.UTF8.GetString(key[..^"/start".Length]) : null;
 
-    /// <summary>Reads the row's value.</summary>
     public static SubscriptionStart Read(ReadOnlySpan<byte> value) =>
         new(JsonElement.Parse(value).TryGetProperty("from", out var from) ? from.GetInt64() : null);
 
-    /// <summary>Writes the row's value.</summary>
     public byte[] ToArray() =>
         Encoding.UTF8.GetBytes(From is { } from ? FormattableString.Invariant($"{{\"from\":{from}}}") : "{}");
 

@@ -9,7 +9,6 @@ namespace RaftCluster.StateMachine;
 /// writes no rows of the range.
 /// </param>
 /// <param name="Table">The table's name; no system table.</param>
-/// <param name="Range">The keys.</param>
 /// <param name="Known">
 /// The range's rows and bytes at an earlier revision. They are counted before the entry is proposed, so that applying
 /// it need not count the whole range while other entries wait.

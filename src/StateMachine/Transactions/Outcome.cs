@@ -7,13 +7,11 @@ namespace RaftCluster.StateMachine;
 public abstract record Outcome(long Revision)
 {
     /// <summary>A row was written.</summary>
-    /// <param name="Revision">The revision of this transaction.</param>
     /// <param name="Version">How often the row was written since it was created: 1 for a new row.</param>
     public sealed record Written(long Revision, long Version) : Outcome(Revision);
 
     /// <summary>Rows were removed: one for a delete, any number (0 too) for a range.</summary>
     /// <param name="Revision">The revision of this transaction, or the store's when nothing was there.</param>
-    /// <param name="Count">How many.</param>
     public sealed record Deleted(long Revision, long Count) : Outcome(Revision);
 
     /// <summary>A delete without a precondition found no row: nothing changed.</summary>
@@ -25,16 +23,13 @@ public abstract record Outcome(long Revision)
 
     /// <summary>A transaction of several operations took one of its branches.</summary>
     /// <param name="Revision">The revision of this transaction, or the store's when nothing changed.</param>
-    /// <param name="Succeeded">Whether the conditions were true.</param>
     /// <param name="Results">What each operation of the branch did, in their order.</param>
     public sealed record Transacted(long Revision, bool Succeeded, ImmutableArray<OperationResult> Results)
         : Outcome(Revision);
 
     /// <summary>A transaction failed: nothing changed.</summary>
-    /// <param name="Kind">Why.</param>
     /// <param name="Operation">Which operation of the branch taken failed, from 0; -1 when it was none of them.</param>
     /// <param name="Detail">What exactly, for people.</param>
-    /// <param name="InElse">Whether the else branch was running.</param>
     public sealed record Failed(long Revision, FailureKind Kind, int Operation, string Detail, bool InElse = false)
         : Outcome(Revision);
 
@@ -43,7 +38,6 @@ public abstract record Outcome(long Revision)
     public sealed record Fenced(long Revision, string Lock, long Fence) : Outcome(Revision);
 
     /// <summary>The request was already applied under the same idempotency key: nothing changed.</summary>
-    /// <param name="First">The outcome of the first attempt.</param>
     public sealed record Replayed(long Revision, Outcome First) : Outcome(Revision);
 
     /// <summary>A different request has already used the same idempotency key: nothing changed.</summary>

@@ -13,7 +13,6 @@ namespace RaftCluster.StateMachine;
 /// <param name="view">The rows. They must not be disposed of before the last step.</param>
 public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fence> fences, IRowReader view)
 {
-    /// <summary>How many rows a step counts at most.</summary>
     private const int RowsPerStep = 1000;
 
     /// <summary>What <see cref="Steps"/> yields after a condition, instead of the index of an operation.</summary>
@@ -30,7 +29,6 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     public Outcome Outcome =>
         _outcome ?? throw new ExpectationException("a transaction has an outcome when its last step is done");
 
-    /// <summary>The number of rows that its ranges have scanned.</summary>
     public long RowsScanned => _allowance.RowsScanned;
 
     /// <summary>The approximate size of its response so far, in bytes.</summary>
@@ -180,7 +178,6 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         yield return new OperationResult.Ranged(found.ToImmutable(), found.Count, more);
     }
 
-    /// <summary>The rows of the view.</summary>
     private sealed class ViewLookup(IRowReader view) : IRowLookup
     {
         public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>

@@ -86,7 +86,6 @@ internal static class TransactionCodec
             writer.I64(requirement.Revision);
         }
 
-        // The conditions and the two branches.
         ChoiceCodec.Write(writer, transaction.If, transaction.Then, transaction.Else);
     }
 

@@ -22,7 +22,6 @@ internal static class TransactionEvaluation
     /// </param>
     /// <param name="guards">Which keys only holders of locks may write.</param>
     /// <param name="fences">The locks that the writer holds.</param>
-    /// <param name="shared">Which tables are shared with other clusters.</param>
     /// <returns>The outcome, with the revision from before the transaction.</returns>
     public static Outcome Run(
         Transaction transaction,

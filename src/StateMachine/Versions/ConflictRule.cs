@@ -29,7 +29,6 @@ public enum ConflictRule : byte
     Merge = 4,
 }
 
-/// <summary>The names and properties of the conflict rules.</summary>
 public static class ConflictRules
 {
     /// <summary>The names, in the order of the rules.</summary>
@@ -41,7 +40,6 @@ public static class ConflictRules
     public static bool KeepsConcurrentVersions(this ConflictRule rule) =>
         rule is not (ConflictRule.Newest or ConflictRule.Merge);
 
-    /// <summary>Reads a rule's name.</summary>
     public static bool TryParse(string? name, out ConflictRule rule)
     {
         for (var at = 0; at < Names.Count; at++)

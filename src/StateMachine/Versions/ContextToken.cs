@@ -45,7 +45,6 @@ public static class ContextToken
     }
 
     /// <summary>Reads a token.</summary>
-    /// <param name="token">The text that the client sent.</param>
     /// <param name="rowId">Identifies the row that it was sent for.</param>
     /// <returns>The version vector; null if the token is invalid, or for another row.</returns>
     public static VersionVector? Read(string token, ReadOnlySpan<byte> rowId)

@@ -7,8 +7,6 @@ namespace RaftCluster.StateMachine.Versions;
 /// The content is usually stored. But a row that is merged column by column must first build its JSON, which most
 /// merges never read. Its version therefore refers to that row, and asks it for the content on demand.
 /// </remarks>
-/// <param name="Stamp">When it was written, and by whom.</param>
-/// <param name="IsDelete">Whether it deletes the row.</param>
 /// <param name="Content">Its content, whose format only the row's store knows.</param>
 public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte> Content) : IComparable<RowVersion>
 {
@@ -52,16 +50,12 @@ public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte>
 
     public override int GetHashCode() => Stamp.GetHashCode();
 
-    /// <summary>Whether one is earlier.</summary>
     public static bool operator <(RowVersion? left, RowVersion? right) => Compare(left, right) < 0;
 
-    /// <summary>Whether one is later.</summary>
     public static bool operator >(RowVersion? left, RowVersion? right) => Compare(left, right) > 0;
 
-    /// <summary>Whether one is not later.</summary>
     public static bool operator <=(RowVersion? left, RowVersion? right) => Compare(left, right) <= 0;
 
-    /// <summary>Whether one is not earlier.</summary>
     public static bool operator >=(RowVersion? left, RowVersion? right) => Compare(left, right) >= 0;
 
     private static int Compare(RowVersion? left, RowVersion? right)

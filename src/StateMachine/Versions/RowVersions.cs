@@ -25,7 +25,6 @@ public sealed class RowVersions
         Merged = merged;
     }
 
-    /// <summary>A row without any write.</summary>
     public static RowVersions None { get; } = new(VersionVector.Empty, []);
 
     /// <summary>The version vector of the row's writes. It always covers <see cref="Versions"/>.</summary>
@@ -44,7 +43,6 @@ public sealed class RowVersions
     public RowVersion? Newest => Versions.IsEmpty ? null : Versions[0];
 
     /// <summary>Creates a row from a version vector and versions. The vector is extended to cover them.</summary>
-    /// <param name="seen">The version vector.</param>
     /// <param name="versions">The versions, each with a stamp of its own, in any order.</param>
     public static RowVersions Of(VersionVector seen, IEnumerable<RowVersion> versions)
     {

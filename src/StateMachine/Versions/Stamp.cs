@@ -35,15 +35,11 @@ public readonly record struct Stamp(long Time, ulong Origin, long Number) : ICom
         return Number.CompareTo(other.Number);
     }
 
-    /// <summary>Whether one is earlier.</summary>
     public static bool operator <(Stamp left, Stamp right) => left.CompareTo(right) < 0;
 
-    /// <summary>Whether one is later.</summary>
     public static bool operator >(Stamp left, Stamp right) => left.CompareTo(right) > 0;
 
-    /// <summary>Whether one is not later.</summary>
     public static bool operator <=(Stamp left, Stamp right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Whether one is not earlier.</summary>
     public static bool operator >=(Stamp left, Stamp right) => left.CompareTo(right) >= 0;
 }

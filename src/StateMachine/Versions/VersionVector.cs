@@ -37,13 +37,10 @@ public sealed class VersionVector : IEquatable<VersionVector>
         return sorted.IsEmpty ? Empty : new VersionVector(sorted);
     }
 
-    /// <summary>Whether a write was seen.</summary>
     public bool Has(in Stamp stamp) => stamp.Number <= NumberOf(stamp.Origin);
 
-    /// <summary>Whether any write of an origin was seen.</summary>
     public bool HasOrigin(ulong origin) => NumberOf(origin) > 0;
 
-    /// <summary>Whether it covers everything that <paramref name="other"/> does.</summary>
     public bool Covers(VersionVector other)
     {
         foreach (var (origin, number) in other._origins)
@@ -57,7 +54,6 @@ public sealed class VersionVector : IEquatable<VersionVector>
         return true;
     }
 
-    /// <summary>Returns a copy without one origin.</summary>
     public VersionVector Without(ulong origin) =>
         NumberOf(origin) == 0 ? this : new VersionVector(_origins.RemoveAll(one => one.Origin == origin));
 
@@ -93,12 +89,10 @@ public sealed class VersionVector : IEquatable<VersionVector>
                 || (at < _origins.Length && _origins[at].Origin < other._origins[otherAt].Origin)
             )
             {
-                // The next origin is only in this vector.
                 both.Add(_origins[at++]);
             }
             else if (at == _origins.Length || _origins[at].Origin > other._origins[otherAt].Origin)
             {
-                // It is only in the other one.
                 both.Add(other._origins[otherAt++]);
             }
             else

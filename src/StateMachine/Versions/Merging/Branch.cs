@@ -16,7 +16,6 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// row has two branches, <c>{"x":2,"y":1}</c> and <c>{"x":1,"y":3}</c>, and readers see their join,
 /// <c>{"x":2,"y":3}</c>. If A's branch expires, they see B's alone.
 /// </remarks>
-/// <param name="Stamp">The write's time and writer.</param>
 /// <param name="Head">The write's metadata, such as its expiry.</param>
 /// <param name="Seen">
 /// The version vector of this write and of those that it was built on. If a branch has seen the stamp of a value and

@@ -20,7 +20,6 @@ public enum ColumnRule : byte
     Map = 3,
 }
 
-/// <summary>The names of the column rules, and the values that they apply to.</summary>
 public static class ColumnRules
 {
     /// <summary>The names, in the order of the rules.</summary>
@@ -50,7 +49,6 @@ public static class ColumnRules
             _ => true,
         };
 
-    /// <summary>Reads a rule's name.</summary>
     public static bool TryParse(string? name, out ColumnRule rule)
     {
         for (var at = 0; at < Names.Count; at++)

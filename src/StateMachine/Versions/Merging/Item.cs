@@ -23,7 +23,6 @@ internal readonly struct Item(byte[] source, int start, int length)
     private const int CountBytes = sizeof(ushort);
     private const int StampBytes = 2 * sizeof(long);
 
-    /// <summary>The writes of an item that has none.</summary>
     public static ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> NoWrites =>
         ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
 
@@ -68,7 +67,6 @@ internal readonly struct Item(byte[] source, int start, int length)
 
     private int StartOfWrites => LengthBytes + LengthAt(0) + CountBytes;
 
-    /// <summary>Encodes an item.</summary>
     public static Item Of(string text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> writes)
     {
         var writer = new ByteWriter();
@@ -104,7 +102,6 @@ internal readonly struct Item(byte[] source, int start, int length)
         return text;
     }
 
-    /// <summary>Advances the reader past an item.</summary>
     public static void Skip(ref SpanReader reader)
     {
         _ = reader.Slice(reader.U32("item"), "item");

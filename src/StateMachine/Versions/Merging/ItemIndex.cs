@@ -54,7 +54,6 @@ internal sealed class ItemIndex
     // The opened and the added items, by their identities.
     private readonly Dictionary<string, OpenItem> _open = new(StringComparer.Ordinal);
 
-    /// <summary>Starts with the items of a column.</summary>
     public ItemIndex(MergedColumn.Collection column)
     {
         _stored = column;

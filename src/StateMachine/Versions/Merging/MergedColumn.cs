@@ -69,9 +69,7 @@ internal abstract record MergedColumn
 
     /// <summary>Merges a column of two rows without branches. For others, see <see cref="Branch.Join"/>.</summary>
     /// <param name="one">The first state; null if that replica has not written the column.</param>
-    /// <param name="seen">The first replica's version vector.</param>
     /// <param name="other">The second state; null if that replica has not written the column.</param>
-    /// <param name="otherSeen">The second replica's version vector.</param>
     public static MergedColumn Merge(
         MergedColumn? one,
         VersionVector seen,
@@ -99,7 +97,6 @@ internal abstract record MergedColumn
     );
 
     /// <summary>A register in which the latest value wins.</summary>
-    /// <param name="Stamp">When it was written.</param>
     /// <param name="Json">The value; null if the column was removed.</param>
     public sealed record Latest(Stamp Stamp, ReadOnlyMemory<byte>? Json) : MergedColumn
     {
@@ -198,8 +195,6 @@ internal abstract record MergedColumn
     }
 
     /// <summary>A set or a map. Each element or member stays as long as one of its writes is left.</summary>
-    /// <param name="IsMap">Whether it is a map.</param>
-    /// <param name="Items">Its elements or members.</param>
     public sealed record Collection(bool IsMap, ItemList Items) : MergedColumn
     {
         /// <summary>The JSON array of the elements, or the object with each member's latest value.</summary>

@@ -30,7 +30,6 @@ public sealed partial class MergedEdit
     /// <summary>2^64 divided by the golden ratio. Adding it repeatedly spreads ids over the whole range.</summary>
     private const ulong WriterIdStep = 0x9E3779B97F4A7C15;
 
-    // The row before this write.
     private readonly MergedRow _row;
 
     // The merge rule of each column of the table; empty for a table without a schema.
@@ -190,7 +189,6 @@ public sealed partial class MergedEdit
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
         OpenCollection(column).Set(NameOf(element), _writerStamp, memberValue: default);
 
-    /// <summary>Removes an element from a set.</summary>
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
         OpenCollection(column).Remove(NameOf(element));
 

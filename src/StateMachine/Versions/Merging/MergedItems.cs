@@ -34,7 +34,6 @@ public static class MergedItems
         return Count(forms, row.RootElement);
     }
 
-    /// <summary>The error text for a write that exceeds the limit.</summary>
     public static string TooManyMessage(long maximum) =>
         $"gives the row more than {maximum} columns, elements and members, which is the most with this node's memory: "
         + "spread them over more rows, or give the nodes of all sites more memory";

@@ -49,7 +49,6 @@ public sealed partial class MergedRow
         _columns = columns;
     }
 
-    /// <summary>A row without any write.</summary>
     public static MergedRow None { get; } =
         new(
             VersionVector.Empty,
@@ -76,7 +75,6 @@ public sealed partial class MergedRow
     /// </summary>
     internal ImmutableArray<Stamp> Writes { get; }
 
-    /// <summary>The columns, by name.</summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Columns => _columns ??= Branch.Join(_branches);
 
     public bool Exists => !Writes.IsEmpty;
@@ -84,7 +82,6 @@ public sealed partial class MergedRow
     /// <summary>How many elements and members its sets and maps have together.</summary>
     public int ItemCount => Columns.Values.Sum(static column => (column as MergedColumn.Collection)?.Items.Count ?? 0);
 
-    /// <summary>Whether it has the form with branches.</summary>
     public bool IsBranched => !_branches.IsDefault;
 
     /// <summary>

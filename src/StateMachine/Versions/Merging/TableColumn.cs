@@ -19,7 +19,6 @@ public sealed record TableColumn(
     bool IsGenerated
 )
 {
-    /// <summary>Whether it allows a JSON value.</summary>
     internal bool Allows(ReadOnlySpan<byte> json) => !json.IsEmpty && (Kinds & (1 << (int)KindOf(json[0]))) != 0;
 
     private static JsonValueKind KindOf(byte first) =>

@@ -2,12 +2,10 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-/// <summary>The result of a three-way merge.</summary>
 internal abstract record MergeResult
 {
     private MergeResult() { }
 
-    /// <summary>The row stays as it is.</summary>
     public sealed record Unchanged : MergeResult;
 
     /// <summary>The row is written, or removed if the value is empty.</summary>
