@@ -57,7 +57,6 @@ public readonly record struct Idempotency
     /// <inheritdoc cref="Key"/>
     public static Idempotency NewKey(string key) => Key(key) with { IsNew = true };
 
-    /// <summary>Whether the caller gave the key.</summary>
     internal bool IsGiven => _key is not null;
 
     /// <summary>Whether another call may have used the key.</summary>

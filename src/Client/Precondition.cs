@@ -26,7 +26,6 @@ public readonly record struct Precondition
 
     internal string? Value { get; }
 
-    /// <summary>Whether it is <see cref="AtRevision"/>.</summary>
     internal bool NamesRevision => Header == "If-Match" && Value != "*";
 
     /// <summary>The row must have last changed at this revision: <c>If-Match: "N"</c>.</summary>

@@ -9,13 +9,10 @@ namespace RaftCluster.Shared;
 /// </summary>
 internal static class Measures
 {
-    /// <summary>The expected form of a duration, for error messages.</summary>
     public const string TimeForm = "a number and a unit: 500ms, 5s, 2m, 1h or 7d";
 
-    /// <summary>The expected form of a size, for error messages.</summary>
     public const string SizeForm = "a number of bytes, or one with a unit: 4096, 64KiB, 1MiB";
 
-    /// <summary>The expected form of a timestamp, for error messages.</summary>
     public const string MomentForm = "a date and time with its zone, as 2030-01-31T18:00:00Z";
 
     private static readonly SearchValues<char> _digits = SearchValues.Create("0123456789.");

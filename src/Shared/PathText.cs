@@ -15,7 +15,6 @@ internal static class PathText
     private static readonly SearchValues<char> _quotes = SearchValues.Create("\"“”„«»");
 
     /// <summary>Checks a path that is about to be created.</summary>
-    /// <param name="path">The path as the user wrote it.</param>
     /// <returns>A message that names the mistake and its fix; null for an ordinary path.</returns>
     public static string? FindMistake(string path)
     {

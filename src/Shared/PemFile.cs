@@ -18,7 +18,6 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     private const string Dashes = "-----";
 
     /// <summary>Reads certificates.</summary>
-    /// <param name="content">What is in the file.</param>
     public static PemFile Read(ReadOnlySpan<byte> content)
     {
         var certificates = new X509Certificate2Collection();

@@ -21,7 +21,6 @@ internal static class PrivateFolder
         }
     }
 
-    /// <summary>Restricts a new folder to its owner.</summary>
     public static void RestrictToOwner(string path) => Restrict(path, Owner);
 
     /// <summary>

@@ -84,7 +84,6 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
 /// <summary>A token in a file, which is read again when it may have changed.</summary>
 internal sealed class TokenFile(string path, TimeProvider time)
 {
-    /// <summary>How long a token is cached before its file is read again.</summary>
     private static readonly TimeSpan _cacheDuration = TimeSpan.FromSeconds(1);
 
     private sealed record Reading(string Token, long At);

@@ -50,7 +50,6 @@ internal sealed record TokenSource(
 /// <param name="peek">Returns the current token.</param>
 internal sealed class TokenWatch(Func<string?> peek)
 {
-    /// <summary>The option by which a request carries its watch.</summary>
     internal static readonly HttpRequestOptionsKey<TokenWatch> Key = new(nameof(TokenWatch));
 
     private volatile string? _sent;
@@ -58,6 +57,5 @@ internal sealed class TokenWatch(Func<string?> peek)
     /// <summary>Whether the request was sent with another token than the current one.</summary>
     internal bool IsReplaced => _sent is { } sent && peek() != sent;
 
-    /// <summary>Records the token that the request carries.</summary>
     internal void Record(string? token) => _sent = token;
 }

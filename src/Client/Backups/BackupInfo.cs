@@ -72,7 +72,6 @@ public sealed record BackupInfo
     }
 
     /// <summary>Returns the length of the header that <see cref="Parse"/> reads.</summary>
-    /// <param name="start">The first bytes.</param>
     /// <returns>0 if more bytes are needed.</returns>
     /// <exception cref="InvalidDataException">It is no backup, or a newer version made it.</exception>
     internal static int LengthOf(ReadOnlySpan<byte> start)

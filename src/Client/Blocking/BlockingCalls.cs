@@ -10,7 +10,6 @@ namespace RaftCluster.Client;
 /// </remarks>
 public static class BlockingCalls
 {
-    /// <summary>Whether client calls on this thread use blocking I/O.</summary>
     [field: ThreadStatic]
     internal static bool IsEnabled { get; set; }
 

@@ -62,13 +62,11 @@ internal sealed record ResponseHeaders(
     /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     internal bool Replayed { get; init; }
 
-    /// <summary>The lease that the row is attached to.</summary>
     internal long? Lease { get; init; }
 
     /// <summary>The time until the row expires.</summary>
     internal TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>The location of the created resource.</summary>
     internal string? Location { get; init; }
 
     /// <summary>For a table without a leader: how many replicas have the write on disk.</summary>

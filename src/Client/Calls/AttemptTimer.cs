@@ -104,7 +104,6 @@ internal sealed class AttemptTimer : IDisposable
         Volatile.Write(ref _lastProgressAt, Time.GetTimestamp());
     }
 
-    /// <summary>Records that a part of the response was received.</summary>
     internal void Received()
     {
         Volatile.Write(ref _uploadLength, 0);

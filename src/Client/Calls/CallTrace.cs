@@ -58,7 +58,6 @@ internal sealed class CallTrace : IDisposable
             static (carrier, name, value) => ((HttpRequestMessage)carrier!).Headers.PutIfValid(name, value)
         );
 
-    /// <summary>Records a finished attempt.</summary>
     internal void Attempted(Uri endpoint, Attempt attempt)
     {
         _attempts++;
@@ -85,7 +84,6 @@ internal sealed class CallTrace : IDisposable
         _ = _activity.AddEvent(new ActivityEvent("attempt", tags: tags));
     }
 
-    /// <summary>The call has its response.</summary>
     internal void Responded(Attempt.Responded response)
     {
         if (_activity is { IsAllDataRequested: true })
@@ -98,7 +96,6 @@ internal sealed class CallTrace : IDisposable
         }
     }
 
-    /// <summary>The call failed.</summary>
     internal void Failed(Exception failure)
     {
         _error = failure is RaftClusterException { Code: { } code } ? code : failure.GetType().Name;

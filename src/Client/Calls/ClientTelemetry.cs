@@ -98,7 +98,6 @@ internal sealed partial class ClientTelemetry
         _duration.Record(_time.GetElapsedTime(start).TotalSeconds, tags);
     }
 
-    /// <summary>Records that an attempt failed and will be retried.</summary>
     internal void RecordRetry(Call call, Uri endpoint, Attempt failed, TimeSpan pause)
     {
         var name = NameOf(call);

@@ -151,7 +151,6 @@ internal sealed class EndpointSelector(
     internal bool IsOfOwnCluster(Attempt.Responded response) =>
         response.Endpoint is { } source && addresses.Contains(source);
 
-    /// <summary>Records the members' addresses.</summary>
     internal void LearnMembers(Attempt.Responded response, IEnumerable<(string Id, Uri? Url)> members)
     {
         if (!IsOfOwnCluster(response))

@@ -13,7 +13,6 @@ internal sealed class Failures
     /// </summary>
     internal bool MayBeScanning { get; init; }
 
-    /// <summary>Whether any attempt may have applied the write.</summary>
     internal bool MayBeApplied { get; private set; }
 
     /// <summary>The error of a node that reported the write as applied. No later failure overrides it.</summary>

@@ -43,10 +43,8 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
     internal TimeProvider Time => _time;
 
-    /// <summary>Whether a call could go to another node.</summary>
     internal bool HasAlternative(Uri endpoint) => options.Endpoints.Any(other => other != endpoint);
 
-    /// <summary>Records that bytes were received from a node.</summary>
     internal void RecordReceived(Uri endpoint)
     {
         var node = NodeAt(endpoint);

@@ -39,5 +39,4 @@ internal sealed class PageSizes(int? specified)
     internal void WasTooLong() => Next = Math.Max(1, Next / ShrinkDivisor);
 }
 
-/// <summary>A response exceeded the call's size limit.</summary>
 internal sealed class ResponseTooLongException : Exception;

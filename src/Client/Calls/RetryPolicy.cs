@@ -2,7 +2,6 @@ using System.Net;
 
 namespace RaftCluster.Client;
 
-/// <summary>What to do after an attempt.</summary>
 internal enum Verdict
 {
     /// <summary>The response is the call's result.</summary>
@@ -33,7 +32,6 @@ internal static class RetryPolicy
     /// </summary>
     internal const string FencedCode = "fenced";
 
-    /// <summary>The error code of a lock that another owner holds.</summary>
     internal const string HeldCode = "held";
 
     internal const string UniqueCode = "unique-violation";
@@ -41,7 +39,6 @@ internal static class RetryPolicy
     /// <summary>The error code of a device's upload that neither repeats nor follows its last one.</summary>
     private const string OutOfStepCode = "out-of-step";
 
-    /// <summary>The error code of a node that is low on disk space.</summary>
     internal const string DiskFullCode = "disk-full";
 
     /// <summary>

@@ -1,6 +1,5 @@
 namespace RaftCluster.Client;
 
-/// <summary>Converts callers' timeouts to values that timers accept.</summary>
 internal static class Timeouts
 {
     /// <summary>Represents no timeout. It is about half of a timer's maximum, so sums don't overflow.</summary>

@@ -38,7 +38,6 @@ internal sealed class WriteBatcher(
     /// </summary>
     internal const int MaxValueLength = 16 << 10;
 
-    /// <summary>The maximum number of requests in flight to one node.</summary>
     internal const int MaxInFlight = 8;
 
     /// <summary>
@@ -364,10 +363,8 @@ internal sealed class WriteBatcher(
 
         public int InFlight { get; set; }
 
-        /// <summary>When the last request was sent.</summary>
         public long SentAt { get; set; }
 
-        /// <summary>Whether the timer runs.</summary>
         public bool IsTimerRunning { get; set; }
 
         /// <summary>

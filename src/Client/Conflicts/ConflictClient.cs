@@ -12,7 +12,6 @@ namespace RaftCluster.Client;
 /// </summary>
 public sealed class ConflictClient
 {
-    /// <summary>The maximum number of rows in a page.</summary>
     private const int MaxRows = 1000;
 
     private readonly Dispatcher _dispatcher;

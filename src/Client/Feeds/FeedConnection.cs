@@ -4,7 +4,6 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>A connection to one node's change feed, read line by line.</summary>
 internal sealed class FeedConnection : IDisposable
 {
     /// <summary>

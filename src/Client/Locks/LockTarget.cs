@@ -3,7 +3,6 @@ using System.Text;
 
 namespace RaftCluster.Client;
 
-/// <summary>Builds the targets (path and query) of HTTP requests for locks.</summary>
 internal static class LockTarget
 {
     internal static string Of(string name) => $"/v1/locks/{KeyPath.Encode(name)}";
@@ -56,7 +55,6 @@ internal static class LockTarget
     }
 }
 
-/// <summary>Names for holders of locks.</summary>
 internal static class LockOwner
 {
     /// <summary>Generates a unique owner name that includes the machine and the process id.</summary>

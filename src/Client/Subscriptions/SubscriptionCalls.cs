@@ -3,7 +3,6 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>Makes the calls under <c>/v1/subscriptions</c>, and reads their responses.</summary>
 internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests)
 {
     internal const string Path = "/v1/subscriptions";

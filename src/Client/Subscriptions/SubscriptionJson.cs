@@ -3,7 +3,6 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>How subscriptions are read and written.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,

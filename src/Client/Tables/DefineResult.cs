@@ -39,5 +39,4 @@ public abstract record DefineResult
     public sealed record Refused(long? CurrentRevision) : DefineResult;
 }
 
-/// <summary>The response to a definition.</summary>
 internal sealed record DefinedBody(long Revision, string[]? Kept = null, string[]? Warnings = null);

@@ -205,7 +205,6 @@ public partial class TableCatalog
         );
     }
 
-    /// <summary>Sends a call that changes a definition.</summary>
     private async Task<DefineResult> ChangeAsync(Call call, CancellationToken cancellation)
     {
         var response = await _dispatcher.SendAsync(call, cancellation);

@@ -67,8 +67,6 @@ public sealed class TransactionResult
     }
 }
 
-/// <summary>The JSON of a node's response to a transaction.</summary>
 internal sealed record TransactionBody(bool Succeeded, long Revision, JsonElement[]? Results);
 
-/// <summary>The JSON of a range operation's result within that response.</summary>
 internal sealed record RangeResultBody(RangeItem[]? Items, long? Count, bool More);

@@ -4,7 +4,6 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>Reads an HTTP response into an <see cref="Attempt.Responded"/>.</summary>
 internal static class ResponseReader
 {
     /// <summary>A body up to this length arrives in a few packets, so its progress is not tracked.</summary>

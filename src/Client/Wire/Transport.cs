@@ -68,7 +68,6 @@ internal sealed class Transport : IDisposable
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
-    /// <summary>Drops a token that the client has cached.</summary>
     internal void ForgetToken() => _tokens?.Renewal?.Forget();
 
     /// <summary>Creates a watch for the token of one request; null if no change of it can be detected.</summary>

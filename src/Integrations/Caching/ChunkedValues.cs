@@ -229,7 +229,6 @@ internal sealed class ChunkedValues(CacheTable table)
         }
     }
 
-    /// <summary>Lists the keys and revisions of all chunks and markers of a cache key.</summary>
     private ValueTask<List<Row>> ListChunksAsync(CacheKey key, CancellationToken cancellationToken) =>
         table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
 

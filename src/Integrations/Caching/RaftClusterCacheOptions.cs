@@ -18,7 +18,6 @@ public sealed class RaftClusterCacheOptions : IOptions<RaftClusterCacheOptions>
     RaftClusterCacheOptions IOptions<RaftClusterCacheOptions>.Value => this;
 }
 
-/// <summary>Validates a cache's options.</summary>
 internal sealed partial class CacheOptionsValidation : IValidateOptions<RaftClusterCacheOptions>
 {
     public ValidateOptionsResult Validate(string? name, RaftClusterCacheOptions options)

@@ -215,7 +215,6 @@ internal sealed class DeviceStore : IAsyncDisposable
         }
     }
 
-    /// <summary>Reloads the state that is cached in memory.</summary>
     private void Reload()
     {
         Device.Load();

@@ -61,7 +61,6 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
             )
         );
 
-    /// <summary>Removes the edits of the given writes.</summary>
     public void Drop(IEnumerable<long> writes) =>
         RebuildOverlays([
             .. writes.SelectMany(write =>

@@ -101,7 +101,6 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
                 (byte[])row[4]
             ));
 
-    /// <summary>Marks the pending writes of an upload as applied.</summary>
     public void Confirm(long upload) =>
         _uncommittedPending -= file.Run(
             $"UPDATE writes SET state = {WriteState.Applied} WHERE state = {WriteState.Pending} AND upload = $1",

@@ -1,6 +1,5 @@
 namespace RaftCluster.Replica.Storage;
 
-/// <summary>A row as the app reads it.</summary>
 internal sealed record VisibleRow(string Key, byte[] Value, bool IsPending);
 
 /// <summary>Reads the cluster's rows with the device's own edits on top.</summary>

@@ -30,6 +30,5 @@ internal sealed class TransferSize(int maximum)
     /// </summary>
     public void Shrink(int failed) => Bytes = Math.Max(Minimum, Math.Min(Bytes, failed) / 4);
 
-    /// <summary>Increases the size after a successful transfer.</summary>
     public void Grow() => Bytes = Math.Min(_maximum, Bytes + (Bytes / 4));
 }
