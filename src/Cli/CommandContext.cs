@@ -23,7 +23,6 @@ internal sealed class CommandContext(
 
     internal TimeSpan Timeout => parsed.GetValue(globals.Timeout);
 
-    /// <summary>Whether the user specified <c>--timeout</c>.</summary>
     internal bool IsTimeoutSpecified => parsed.GetResult(globals.Timeout) is { Implicit: false };
 
     /// <summary>
@@ -140,7 +139,6 @@ internal sealed class CommandContext(
         }
     }
 
-    /// <summary>Reports a failure on standard error, and returns its exit code.</summary>
     internal int Fail(int exitCode, string code, string message, string? hint = null) =>
         new Failure(exitCode, code, message, hint).Report(terminal, Json);
 }

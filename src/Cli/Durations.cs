@@ -10,13 +10,11 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class Durations
 {
-    /// <summary>The maximum duration of a timer: about <see cref="int.MaxValue"/> milliseconds.</summary>
     private static readonly TimeSpan _maxDuration = TimeSpan.FromDays(24);
 
     internal static bool TryParse(string text, out TimeSpan duration) =>
         Measures.TryReadTime(HasUnit(text) ? text : text + "s", out duration) && duration > TimeSpan.Zero;
 
-    /// <summary>Whether a unit was written.</summary>
     internal static bool HasUnit(string text) => text.AsSpan().TrimEnd("0123456789.").Length > 0;
 
     /// <summary>Parses a time that raftctl itself waits for, up to the maximum of a timer.</summary>

@@ -3,7 +3,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>A command's failure: its exit code, error code, message, and a hint on what to do next.</summary>
 internal sealed record Failure(
     int ExitCode,
     string Code,
@@ -217,7 +216,6 @@ internal sealed record Failure(
     /// <summary>The idempotency key to retry with, for the JSON output; null for none.</summary>
     private string? Key { get; init; }
 
-    /// <summary>Prints the failure to standard error, and returns the exit code.</summary>
     internal int Report(Terminal terminal, bool json)
     {
         if (json)

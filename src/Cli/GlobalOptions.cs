@@ -6,7 +6,6 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options that every command knows.</summary>
 internal sealed class GlobalOptions
 {
     /// <summary>The default endpoints of <c>raftctl up</c>.</summary>

@@ -1,6 +1,5 @@
 using RaftCluster.Cli;
 
-// The entry point of raftctl.
 using var signals = new Signals();
 var terminal = Terminal.OfProcess(signals);
 try

@@ -24,7 +24,6 @@ internal sealed class Signals : IDisposable
     /// <summary>Cancelled by the second signal.</summary>
     internal CancellationToken Hurry => _hurry.Token;
 
-    /// <summary>Publishes each signal, for code that forwards them.</summary>
     internal SignalRelay Relay { get; } = new();
 
     public void Dispose()
@@ -50,7 +49,6 @@ internal sealed class Signals : IDisposable
     }
 }
 
-/// <summary>Publishes signals as they arrive.</summary>
 internal sealed class SignalRelay
 {
     internal event Action<PosixSignal>? Received;

@@ -5,16 +5,13 @@ namespace RaftCluster.Cli;
 /// <summary>A command's environment: its standard streams, environment variables, clock and signals.</summary>
 internal sealed class Terminal
 {
-    /// <summary>Text to standard output.</summary>
     internal required TextWriter Out { get; init; }
 
     /// <summary>Bytes to standard output: values as they are.</summary>
     internal required Stream OutBytes { get; init; }
 
-    /// <summary>Standard error, for failures and hints.</summary>
     internal required TextWriter Error { get; init; }
 
-    /// <summary>Standard input.</summary>
     internal required Stream In { get; init; }
 
     /// <summary>Whether a person types the input.</summary>
@@ -37,16 +34,13 @@ internal sealed class Terminal
     /// <summary>Whether standard output is a terminal.</summary>
     internal required bool IsInteractive { get; init; }
 
-    /// <summary>Looks up an environment variable.</summary>
     internal required Func<string, string?> Environment { get; init; }
 
-    /// <summary>The clock.</summary>
     internal TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>Cancelled by the second Ctrl-C, which requests an immediate stop.</summary>
     internal CancellationToken Hurry { get; init; }
 
-    /// <summary>The signals that this process gets.</summary>
     internal SignalRelay Signals { get; init; } = new();
 
     /// <summary>Draws tables on <see cref="Out"/>.</summary>
@@ -61,7 +55,6 @@ internal sealed class Terminal
             }
         );
 
-    /// <summary>Creates the terminal of this process.</summary>
     internal static Terminal OfProcess(Signals signals)
     {
         // Told: a full disk is an error, but a closed pipe is only recorded, so that a listing can stop early. Fatal:

@@ -8,7 +8,6 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl device</c>: lists and forgets the devices whose last upload the cluster has on record.</summary>
 internal static class DeviceCommand
 {
-    /// <summary>How many devices are forgotten by concurrent requests.</summary>
     private const int ConcurrentRequests = 32;
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>

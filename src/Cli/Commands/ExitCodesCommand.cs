@@ -3,7 +3,6 @@ using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl exit-codes</c>: what the exit codes mean.</summary>
 internal static class ExitCodesCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)

@@ -55,7 +55,6 @@ internal static class LeaderCommand
         return new Command("leader", "Shows the leader, or hands the leadership over.") { transfer, show };
     }
 
-    /// <summary>Prints who leads.</summary>
     internal static async Task<int> ShowAsync(CommandContext context, LeaderInfo? leader)
     {
         var sentence = leader is null ? "nobody leads" : $"{leader.Id} leads";

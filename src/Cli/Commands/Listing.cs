@@ -14,7 +14,6 @@ internal static class Listing
     /// <summary>The maximum displayed length of a key. A kv key could fill thousands of lines.</summary>
     private const int MaxKeyLength = 256;
 
-    /// <summary>The maximum displayed length of a value in a table.</summary>
     private const int MaxPreviewLength = 60;
 
     /// <summary>The number of characters to buffer before printing.</summary>

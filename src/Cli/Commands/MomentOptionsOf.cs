@@ -10,7 +10,6 @@ internal sealed class MomentOptionsOf
     private readonly Option<long?> _revision;
     private readonly Option<DateTimeOffset?> _time;
 
-    /// <summary>Adds <c>--rev</c> and <c>--at</c>.</summary>
     internal MomentOptionsOf(Command command)
         : this(
             command,

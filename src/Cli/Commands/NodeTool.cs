@@ -14,7 +14,6 @@ internal static class NodeTool
     /// <param name="context">The command.</param>
     /// <param name="words">The program's arguments.</param>
     /// <param name="progress">Returns the progress text for a terminal; null for quick work.</param>
-    /// <returns>The exit code.</returns>
     internal static async Task<int> RunAsync(
         CommandContext context,
         IEnumerable<string> words,

@@ -3,7 +3,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options of every command that lists rows.</summary>
 internal sealed class RangeOptionsOf
 {
     private readonly Option<string?> _prefix = new("--prefix")

@@ -3,7 +3,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options of every command that reads.</summary>
 internal sealed class ReadOptionsOf
 {
     private readonly Option<Consistency> _consistency = new("--consistency")

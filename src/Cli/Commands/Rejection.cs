@@ -2,7 +2,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Reports a failed precondition.</summary>
 internal static class Rejection
 {
     internal static int Report(CommandContext context, string key, Precondition required, long? current) =>

@@ -15,7 +15,6 @@ internal static class ScopeAdvice
         Patience = TimeSpan.FromSeconds(2),
     };
 
-    /// <summary>Warns about the guards of a lock.</summary>
     internal static async Task OfGuardsAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -45,7 +44,6 @@ internal static class ScopeAdvice
         }
     }
 
-    /// <summary>Warns about the limits of a token.</summary>
     internal static async Task OfLimitsAsync(
         CommandContext context,
         RaftClusterClient client,

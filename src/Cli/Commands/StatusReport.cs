@@ -12,7 +12,6 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// <summary>Whether the node responded but belongs to another cluster.</summary>
     internal bool IsForeign { get; private init; }
 
-    /// <summary>Whether the members list it as a read replica.</summary>
     internal bool IsReplica { get; init; }
 
     /// <summary>The node's rejection of a missing or insufficient token; null otherwise.</summary>

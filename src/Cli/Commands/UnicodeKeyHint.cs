@@ -48,7 +48,6 @@ internal static class UnicodeKeyHint
         return null;
     }
 
-    /// <summary>Composes or decomposes the accents of a text.</summary>
     internal static string Normalize(string text, bool compose)
     {
         foreach (var (accent, letters, accented) in _accents)

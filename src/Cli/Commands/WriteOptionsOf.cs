@@ -6,7 +6,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options of every command that writes.</summary>
 internal sealed class WriteOptionsOf
 {
     private readonly Option<Precondition> _ifMatch = IfMatchOption(
@@ -74,7 +73,6 @@ internal sealed class WriteOptionsOf
         });
     }
 
-    /// <summary>Creates the option <c>--if-match</c>.</summary>
     internal static Option<Precondition> IfMatchOption(string description) =>
         new("--if-match")
         {

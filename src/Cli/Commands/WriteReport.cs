@@ -174,7 +174,6 @@ internal static class WriteReport
             ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks")
             : "";
 
-    /// <summary>Prints a line about a write.</summary>
     internal static Task PrintAsync(CommandContext context, string line, bool replayed) =>
         context.Terminal.Out.WriteLineAsync(replayed ? line + " (done before, under the same idempotency key)" : line);
 }

@@ -3,7 +3,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The doctor's checks of the cluster as a whole.</summary>
 internal static class ClusterChecks
 {
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes) =>
@@ -390,7 +389,6 @@ internal static class ClusterChecks
         }
     }
 
-    /// <summary>Formats milliseconds as ms, s or h, whichever fits.</summary>
     internal static string Ms(double milliseconds) =>
         milliseconds switch
         {

@@ -71,7 +71,6 @@ internal static class DoctorCommand
         return (nodes, new Examination([.. Examine(nodes).Findings, .. sites, .. subscriptions]));
     }
 
-    /// <summary>Runs the checks on the nodes' reports.</summary>
     internal static Examination Examine(IReadOnlyList<ExaminedNode> nodes)
     {
         var report = StatusReport.Of([.. nodes.Select(node => node.View)]);
@@ -137,7 +136,6 @@ internal static class DoctorCommand
         );
     }
 
-    /// <summary>Draws a node's disk usage as a bar.</summary>
     private static Rows DiskOf(ExaminedNode node)
     {
         var disk = node.View.Status!.Disk!;

@@ -6,7 +6,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal enum Severity
 {
-    /// <summary>As it should be.</summary>
     Good,
 
     /// <summary>Worth knowing; nothing is to be done.</summary>
@@ -27,7 +26,6 @@ internal enum Severity
 /// <param name="Do">The recommended action; null for none.</param>
 internal sealed record Finding(Severity Severity, string Check, string? Node, string What, string? Do = null);
 
-/// <summary>All findings.</summary>
 internal sealed record Examination(IReadOnlyList<Finding> Findings)
 {
     internal Severity Worst => Findings.Count == 0 ? Severity.Good : Findings.Max(finding => finding.Severity);

@@ -3,7 +3,6 @@ using static RaftCluster.Cli.ClusterChecks;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The doctor's checks of each node.</summary>
 internal static class NodeChecks
 {
     private const long MaxLagEntries = 10_000;

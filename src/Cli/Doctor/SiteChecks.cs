@@ -2,7 +2,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The doctor's checks of the links to other sites.</summary>
 internal static class SiteChecks
 {
     private const string Check = "sites";

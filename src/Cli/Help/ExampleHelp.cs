@@ -9,7 +9,6 @@ namespace RaftCluster.Cli;
 /// <summary>Extends <c>--help</c> with examples and exit codes.</summary>
 internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter output) : SynchronousCommandLineAction
 {
-    /// <summary>Installs this help for all commands.</summary>
     internal static void Extend(RootCommand root, Terminal terminal)
     {
         var help = root.Options.OfType<HelpOption>().Single();

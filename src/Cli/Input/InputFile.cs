@@ -1,6 +1,5 @@
 namespace RaftCluster.Cli;
 
-/// <summary>Opens the input files that the command line names.</summary>
 internal static class InputFile
 {
     /// <summary>Resolves a file name. <c>@file</c> also means the file, unless one has exactly that name.</summary>

@@ -3,7 +3,6 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Validates the paths of files and folders that a command is to create.</summary>
 internal static class OutputPath
 {
     /// <summary>Rejects a path that looks mistyped, unless it already exists.</summary>

@@ -2,7 +2,6 @@ using System.Globalization;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Formats sizes for display.</summary>
 internal static class Bytes
 {
     private static readonly string[] _units = ["B", "KiB", "MiB", "GiB", "TiB"];

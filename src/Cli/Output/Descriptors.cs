@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Direct access to the standard file descriptors.</summary>
 internal static partial class Descriptors
 {
     internal const int Input = 0;

@@ -3,10 +3,8 @@ using Spectre.Console;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Numbers in tables.</summary>
 internal static class Numbers
 {
-    /// <summary>Adds right-aligned columns.</summary>
     internal static Table AddNumbers(this Table table, params ReadOnlySpan<string> names)
     {
         foreach (var name in names)

@@ -64,7 +64,6 @@ internal sealed class ProgressLine(Terminal terminal)
         }
     }
 
-    /// <summary>Ends the line.</summary>
     internal void End()
     {
         if (_shownAt != 0)

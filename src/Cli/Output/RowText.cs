@@ -5,7 +5,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Formats rows for terminals, scripts and JSON output.</summary>
 internal static class RowText
 {
     /// <summary>A row as a JSON line: its value as text when it is UTF-8, else as base64.</summary>

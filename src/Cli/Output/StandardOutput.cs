@@ -64,7 +64,6 @@ internal sealed class StandardOutput : Stream
         };
     }
 
-    /// <summary>Returns a text writer that flushes after each write.</summary>
     internal TextWriter AsText() =>
         TextWriter.Synchronized(
             new StreamWriter(this, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true }
@@ -151,5 +150,4 @@ internal enum OutputLossPolicy
 /// <summary>A command's output can't be written. Its earlier effects remain.</summary>
 internal class OutputException(string message, Exception? inner) : IOException(message, inner);
 
-/// <summary>The reader of a command's output has closed the pipe.</summary>
 internal sealed class ReaderLeftException(string message) : OutputException(message, inner: null);

@@ -10,7 +10,6 @@ internal sealed record NodeLayout(string Id, Uri Http, string Peer, string Data)
 {
     internal bool IsReplica { get; init; }
 
-    /// <summary>The path of the node's log file.</summary>
     internal string Log => Path.Combine(Data, "node.log");
 
     internal int PeerPort => int.Parse(Peer.AsSpan(Peer.LastIndexOf(':') + 1), CultureInfo.InvariantCulture);
@@ -41,7 +40,6 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
     internal const int DefaultHttpPort = 8001;
     internal const int DefaultPeerPort = 7001;
 
-    /// <summary>The version of the layout file's format.</summary>
     private const int Format = 1;
     private const string FileName = "raftctl.json";
 
@@ -101,7 +99,6 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         return this with { Nodes = [.. Nodes, .. replicas.Select(node => node with { IsReplica = true })] };
     }
 
-    /// <summary>Writes the layout file.</summary>
     internal void Save()
     {
         var content = new LayoutFile(

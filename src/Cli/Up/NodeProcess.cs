@@ -31,7 +31,6 @@ internal sealed class NodeProcess : IDisposable
     /// <summary>The exit code, available once the process has exited and its output is in the log.</summary>
     internal Task<int> Exited { get; }
 
-    /// <summary>Whether the node has responded to any request.</summary>
     internal bool HasResponded { get; set; }
 
     /// <summary>The reason for its exit, if the node printed one.</summary>
@@ -76,7 +75,6 @@ internal sealed class NodeProcess : IDisposable
         }
     }
 
-    /// <summary>Ends it at once.</summary>
     internal void Kill()
     {
         if (!Exited.IsCompleted)

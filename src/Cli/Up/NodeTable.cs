@@ -3,7 +3,6 @@ using Spectre.Console;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>Formats the nodes that <c>raftctl up</c> runs as a table for the terminal.</summary>
 internal static class NodeTable
 {
     internal static Table Of(ClusterLayout layout, IReadOnlyList<NodeState> nodes)

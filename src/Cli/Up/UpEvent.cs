@@ -3,7 +3,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>An event of a cluster that <c>raftctl up</c> runs.</summary>
 internal abstract record UpEvent
 {
     private UpEvent() { }
@@ -14,7 +13,6 @@ internal abstract record UpEvent
     /// <summary>Another node leads, or the same in another term.</summary>
     internal sealed record LeaderChanged(string Node, long Term) : UpEvent;
 
-    /// <summary>There is no leader any more.</summary>
     internal sealed record LeaderLost : UpEvent;
 
     /// <summary>A node's process exited unexpectedly.</summary>
@@ -23,13 +21,11 @@ internal abstract record UpEvent
         internal string Reason => ProcessEnd.Describe(ExitCode, ExitMessage);
     }
 
-    /// <summary>A node's process was started again.</summary>
     internal sealed record Restarted(string Node, int Pid, int Restarts) : UpEvent;
 
     /// <summary>A node stays down: starting it again would not help, or is not wanted.</summary>
     internal sealed record GivenUp(string Node, string Reason) : UpEvent;
 
-    /// <summary>All nodes were asked to stop.</summary>
     internal sealed record Stopping : UpEvent;
 
     /// <summary>A node did not stop in time and was killed.</summary>
@@ -42,10 +38,8 @@ internal abstract record UpEvent
     internal sealed record Polled(ImmutableArray<NodeState> Nodes) : UpEvent;
 }
 
-/// <summary>What a node's process is doing.</summary>
 internal enum Phase
 {
-    /// <summary>It runs.</summary>
     Running,
 
     /// <summary>It ended and will be started again.</summary>

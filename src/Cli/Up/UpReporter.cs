@@ -2,10 +2,8 @@ using System.Threading.Channels;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>Reports a cluster's events to the user, in order.</summary>
 internal abstract class UpReporter
 {
-    /// <summary>Reads until the channel is closed.</summary>
     internal abstract Task ReportAsync(ChannelReader<UpEvent> events);
 
     /// <summary>Formats an event as one line; null if it is not worth reporting.</summary>

@@ -6,7 +6,6 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options <c>--limit</c> and <c>--without</c>, which <c>token create</c> and <c>set</c> share.</summary>
 internal static class LimitOptions
 {
     private const string None = "none";
@@ -33,7 +32,6 @@ internal static class LimitOptions
             CustomParser = ParseLimits,
         };
 
-    /// <summary>Creates <c>--without</c>.</summary>
     internal static Option<string[]?> Without() =>
         new("--without")
         {

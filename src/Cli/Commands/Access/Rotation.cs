@@ -20,7 +20,6 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     /// <summary>The members that <see cref="ExamineAsync"/> has found.</summary>
     internal ImmutableArray<ListedMember> Members { get; private set; } = [];
 
-    /// <summary>The options of the operator's client.</summary>
     internal RaftClusterOptions Options => options;
 
     /// <summary>Creates a command with the common options. Its action returns why it has stopped, or null.</summary>

@@ -90,7 +90,6 @@ internal static class TokenUsageCommand
     private sealed record Reply(string Node, UsageLine[] Lines, RaftClusterException? Failure);
 }
 
-/// <summary>A line of <c>token usage</c>: one caller on one node.</summary>
 internal sealed record UsageLine(
     string Name,
     string Node,

@@ -46,7 +46,6 @@ internal sealed class FormatDetector(ImportFormat? specified)
     /// <summary>Whether the rows seen so far determine the format.</summary>
     internal bool IsCertain => (!_hasBare || _bareFormat is not null) && (!_hasEtcd || _hasEtcdValue);
 
-    /// <summary>Collects the evidence from one row.</summary>
     internal void Observe(in JsonRecord record)
     {
         if (specified is not null)
@@ -98,7 +97,6 @@ internal sealed class FormatDetector(ImportFormat? specified)
         _bareFormat = ImportFormat.Consul;
     }
 
-    /// <summary>Returns a row's format.</summary>
     internal ImportFormat Of(in JsonRecord record) =>
         specified ?? FormatByProperties(record) ?? _bareFormat ?? ImportFormat.Raftctl;
 

@@ -1,9 +1,7 @@
 namespace RaftCluster.Cli;
 
-/// <summary>Reads the rows of a file to import.</summary>
 internal interface IImportReader
 {
-    /// <summary>The formats encountered so far.</summary>
     SortedSet<ImportFormat> Formats { get; }
 
     /// <summary>Whether the file indicates that its export was truncated.</summary>

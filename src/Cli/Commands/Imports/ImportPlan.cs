@@ -18,7 +18,6 @@ internal sealed record ImportPlan(
     bool SkipsRejected
 )
 {
-    /// <summary>The maximum time to live that nodes accept.</summary>
     private static readonly TimeSpan _maxTtl = TimeSpan.FromDays(365);
 
     /// <summary>Whether rows share transactions, and so revisions.</summary>

@@ -70,7 +70,6 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
         }
     }
 
-    /// <summary>Converts a record to a row.</summary>
     private ImportedRow Read(JsonRecord record)
     {
         var format = _detector.Of(record);

@@ -16,7 +16,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private const int BatchRows = 1_000;
     private const int BatchBytes = 512 << 10;
 
-    /// <summary>The minimum time to live that nodes accept.</summary>
     private static readonly TimeSpan _minTtl = TimeSpan.FromMilliseconds(100);
 
     private readonly ProgressLine _progress = new(context.Terminal);

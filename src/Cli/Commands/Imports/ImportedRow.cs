@@ -9,7 +9,6 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// <summary>The value's media type; null for none.</summary>
     internal string? ContentType { get; init; }
 
-    /// <summary>Whether the row was attached to a lease in its source.</summary>
     internal bool IsLeased { get; init; }
 
     /// <summary>How long it had left when it was listed; null when the file does not say.</summary>

@@ -10,13 +10,10 @@ namespace RaftCluster.Cli;
 /// <param name="Container">The JSON container that holds it.</param>
 internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordContainer Container);
 
-/// <summary>The kind of JSON container that holds a record.</summary>
 internal enum RecordContainer
 {
-    /// <summary>The top level of the file.</summary>
     File,
 
-    /// <summary>An array.</summary>
     Array,
 
     /// <summary>A response of etcd: its <c>kvs</c>.</summary>
@@ -72,7 +69,6 @@ internal sealed class JsonRecords(Stream file)
     internal bool HasMore { get; private set; }
 
     /// <summary>Reads the records in order.</summary>
-    /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="InvalidDataException">
     /// The file is not JSON or UTF-8, or has other content. The message says where.
     /// </exception>
@@ -303,7 +299,6 @@ internal sealed class JsonRecords(Stream file)
     private long LineOf(in Utf8JsonReader reader) =>
         _line + _buffer.AsSpan(_begin, (int)reader.TokenStartIndex).Count((byte)'\n');
 
-    /// <summary>Saves the reader's position for the next call.</summary>
     private void SavePosition(in Utf8JsonReader reader)
     {
         var consumed = (int)reader.BytesConsumed;

@@ -14,7 +14,6 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <summary>A character of a key has up to three bytes of UTF-8, and so takes up to nine in a URL.</summary>
     private const int MaxEncodedCharacterLength = 9;
 
-    /// <summary>The pause before a retry.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
     // The definition of the table that the rows go to, read on first use. An import into kv never needs it.

@@ -47,7 +47,6 @@ internal sealed class HeldProcesses(int command, string mark)
         _signalled.UnionWith(signalled);
     }
 
-    /// <summary>Sends a signal to the command only, which decides what it means.</summary>
     internal void SignalCommand(int signal) => Posix.Send(command, signal);
 
     /// <summary>Waits for the signalled processes to exit, and kills those that outlast the grace period.</summary>

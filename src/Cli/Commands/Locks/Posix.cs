@@ -10,10 +10,8 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static partial class Posix
 {
-    /// <summary>Asks a process politely to end.</summary>
     internal const int SIGTERM = 15;
 
-    /// <summary>Kills a process.</summary>
     internal const int SIGKILL = 9;
 
     private const int O_RDONLY = 0;

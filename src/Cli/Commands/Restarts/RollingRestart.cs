@@ -320,7 +320,6 @@ internal sealed class RollingRestart(
         );
 }
 
-/// <summary>Stops a rolling restart.</summary>
 internal sealed class RestartStoppedException(int exitCode, string message, string next = "") : Exception(message)
 {
     internal int ExitCode => exitCode;

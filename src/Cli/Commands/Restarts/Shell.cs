@@ -3,7 +3,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Runs the operator's <c>--exec</c> command for one member.</summary>
 internal static class Shell
 {
     /// <summary>Fills in <c>{node}</c> and <c>{host}</c>, and sends the command's output to standard error.</summary>

@@ -8,7 +8,6 @@ namespace RaftCluster.Cli;
 /// <param name="Lines">The text that the command prints without <c>--json</c>.</param>
 internal sealed record FailoverLine(string Site, string Result, IReadOnlyList<string> Lines);
 
-/// <summary>Describes failovers to operators.</summary>
 internal static class FailoverPlan
 {
     public const string Standby = "standby";

@@ -81,7 +81,6 @@ internal static class SiteCompareCommand
         return command;
     }
 
-    /// <summary>Formats the result of a finished comparison.</summary>
     internal static string LineOf(string name, SiteComparison found)
     {
         var here = found.Here ?? new ComparedRows();

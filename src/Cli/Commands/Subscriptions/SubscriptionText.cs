@@ -4,7 +4,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Formats subscriptions and dead letters for display.</summary>
 internal static class SubscriptionText
 {
     /// <summary>The maximum displayed length of a key. The JSON output has the complete key.</summary>

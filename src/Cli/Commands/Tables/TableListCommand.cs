@@ -5,7 +5,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl table list</c>.</summary>
 internal static class TableListCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)

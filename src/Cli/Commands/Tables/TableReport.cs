@@ -33,7 +33,6 @@ internal static class TableReport
             _ => throw new InvalidOperationException($"no such result: {result}"),
         };
 
-    /// <summary>Reports the result of dropping a table.</summary>
     internal static Task<int> PrintAsync(CommandContext context, string table, DeleteResult result) =>
         result switch
         {

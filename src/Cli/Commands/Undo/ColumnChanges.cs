@@ -36,7 +36,6 @@ internal sealed class ColumnChanges
     /// <summary>Whether an earlier row's member has a place now. A table without columns has one for any.</summary>
     internal bool IsInBoth(string name) => (_then.Count == 0 || _then.ContainsKey(name)) && !_dropped.Contains(name);
 
-    /// <summary>One line for each kind of difference.</summary>
     internal IEnumerable<string> Describe() =>
         new (string Verb, string[] Names, string Effect)[]
         {

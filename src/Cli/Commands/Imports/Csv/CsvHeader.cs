@@ -20,7 +20,6 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
     private const int MaxTitleLines = 10;
     private const int MaxNameBytes = 128;
 
-    /// <summary>The places of the key's columns; none for generated keys.</summary>
     internal int[] Keys { get; private init; } = [];
 
     internal int[] Skipped { get; private init; } = [];

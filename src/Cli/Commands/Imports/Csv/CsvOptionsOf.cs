@@ -6,7 +6,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The command line's side of <see cref="CsvOptions"/>.</summary>
 internal sealed class CsvOptionsOf
 {
     private readonly Option<string?> _key = Of<string?>(

@@ -10,6 +10,5 @@ namespace RaftCluster.Cli;
 /// <param name="Version">The row's version: 1 recreates the row, and 0 deletes it.</param>
 internal sealed record EtcdChange(long Revision, ByteString Key, ByteString Value, long Lease, long Version)
 {
-    /// <summary>Deletes a row.</summary>
     internal static EtcdChange Delete(long revision, ByteString key) => new(revision, key, ByteString.Empty, 0, 0);
 }

@@ -3,7 +3,6 @@ using Grpc.Core;
 
 namespace RaftCluster.Cli;
 
-/// <summary>An error that ends an import from etcd.</summary>
 internal sealed class EtcdException(
     int exitCode,
     string code,

@@ -21,13 +21,11 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     private readonly ConcurrentDictionary<long, MirroredLease> _mirrored = new();
     private long _lost;
 
-    /// <summary>The number of mirrored leases.</summary>
     internal int Count => _mirrored.Count;
 
     /// <summary>The number of leases that expired in the target, with their rows, while still alive in etcd.</summary>
     internal long Lost => Volatile.Read(ref _lost);
 
-    /// <summary>Whether a lease is mirrored.</summary>
     internal bool Has(long id) => _mirrored.ContainsKey(id);
 
     /// <summary>Grants and revokes leases in the target to match etcd.</summary>
@@ -104,7 +102,6 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
             stop
         );
 
-    /// <summary>Renews the leases until cancelled.</summary>
     internal async Task RenewLoopAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)

@@ -19,7 +19,6 @@ internal sealed record EtcdLogin
     /// <summary>The user name; null for no login.</summary>
     internal string? User { get; init; }
 
-    /// <summary>The user's password.</summary>
     internal string Password { get; init; } = "";
 
     /// <summary>A token that goes with each request; null for none.</summary>

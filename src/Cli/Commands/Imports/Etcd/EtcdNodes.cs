@@ -134,7 +134,6 @@ internal sealed class EtcdNodes(
     internal void MoveToNextNode(int at) =>
         Interlocked.CompareExchange(ref _currentNode, (at + 1) % endpoints.Length, at);
 
-    /// <summary>Goes to the next node.</summary>
     internal void MoveToNextNode() => MoveToNextNode(Volatile.Read(ref _currentNode));
 
     /// <summary>Discards a login token that the server no longer accepts.</summary>

@@ -5,7 +5,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The options of an import from a running etcd.</summary>
 internal sealed class EtcdOptions
 {
     /// <summary>The default timeout, which outlasts an election in etcd. That takes some seconds at worst.</summary>
@@ -82,7 +81,6 @@ internal sealed class EtcdOptions
         return null;
     }
 
-    /// <summary>Runs the import.</summary>
     internal async Task<int> RunAsync(
         CommandContext context,
         RaftClusterClient client,

@@ -16,7 +16,6 @@ internal sealed class EtcdPages(EtcdNodes nodes)
     // The number of rows to request with the next page.
     private long _limit = 500;
 
-    /// <summary>Reads the first rows of a range.</summary>
     internal async Task<RangeResponse> ReadAsync(EtcdRange range, CancellationToken stop)
     {
         while (true)

@@ -2,13 +2,10 @@ using Google.Protobuf;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What to do with rows in the target that etcd does not have.</summary>
 internal enum OtherRows
 {
-    /// <summary>Keep them.</summary>
     Keep,
 
-    /// <summary>Delete them.</summary>
     Delete,
 }
 
@@ -25,10 +22,8 @@ internal sealed record EtcdPlan(string Prefix, string? To, OtherRows? Others, bo
     /// <summary>The key range in etcd.</summary>
     internal EtcdRange Source { get; } = EtcdRange.Of(Prefix);
 
-    /// <summary>The key range in the target.</summary>
     internal EtcdRange Target { get; } = EtcdRange.Of(To ?? Prefix);
 
-    /// <summary>Maps a key in etcd to its key in the target.</summary>
     internal ByteString KeyOf(ByteString key) =>
         To is null
             ? key

@@ -6,7 +6,6 @@ namespace RaftCluster.Cli;
 /// Buffers the values of an import from etcd until they are written to the cluster: in memory up to a limit, and then
 /// in a temporary file.
 /// </summary>
-/// <param name="maxInMemory">How many bytes stay in memory.</param>
 internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
 {
     private FileStream? _file;
@@ -29,7 +28,6 @@ internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
         return new StoredValue(Value: null, _inFile - value.Length, value.Length);
     }
 
-    /// <summary>Reads a value again.</summary>
     internal ByteString Read(StoredValue stored)
     {
         if (stored.Value is { } value)

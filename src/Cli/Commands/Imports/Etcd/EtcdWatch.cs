@@ -46,7 +46,6 @@ internal sealed class EtcdWatch : IAsyncDisposable
     /// <summary>The buffered responses. The channel completes with the error that ended the watch.</summary>
     internal ChannelReader<WatchResponse> Responses => _responses.Reader;
 
-    /// <summary>Takes the next buffered response, if there is one.</summary>
     internal bool TryRead([NotNullWhen(true)] out WatchResponse? response)
     {
         if (!_responses.Reader.TryRead(out response))
@@ -181,7 +180,6 @@ internal readonly record struct EtcdRange(ByteString Start, ByteString End)
     /// <summary>The end of the key space, which etcd also writes as a single zero byte.</summary>
     internal static readonly ByteString NoEnd = ByteString.CopyFrom(0);
 
-    /// <summary>Returns the range of all keys with a prefix.</summary>
     internal static EtcdRange Of(string prefix)
     {
         if (prefix.Length == 0)
@@ -195,7 +193,6 @@ internal readonly record struct EtcdRange(ByteString Start, ByteString End)
         return new EtcdRange(ByteString.CopyFromUtf8(prefix), ByteString.CopyFrom(end));
     }
 
-    /// <summary>Whether the range contains a key.</summary>
     internal bool Has(ByteString key) =>
         key.Span.SequenceCompareTo(Start.Span) >= 0 && (End == NoEnd || key.Span.SequenceCompareTo(End.Span) < 0);
 }
