@@ -22,7 +22,6 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
     // The file's length, and so the offset of the next line.
     private long _end;
 
-    /// <summary>The file.</summary>
     public string Path => path;
 
     /// <summary>Opens the file unless it is open. Call it early to detect a bad path before the first write.</summary>

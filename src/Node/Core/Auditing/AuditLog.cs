@@ -13,11 +13,9 @@ namespace RaftCluster.Node.Core.Auditing;
 /// starts and one after it ends. An action whose first line can't be written is not started, and one without a second
 /// line was interrupted. docs/operate/audit.md describes the lines.
 /// </summary>
-/// <param name="path">The file.</param>
 /// <param name="maxSize">The size in bytes at which the file is rotated.</param>
 internal sealed class AuditLog(string path, long maxSize, string node, TimeProvider time) : IDisposable
 {
-    /// <summary>The default name of the file, which is in the data folder.</summary>
     public const string FileName = "audit.jsonl";
 
     private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), maxSize);
@@ -43,7 +41,6 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         new(System.IO.Path.Combine(folder, FileName), NodeOptions.DefaultAuditSize, node, TimeProvider.System);
 
     /// <summary>Records that an action was requested.</summary>
-    /// <returns>The entry to pass to <see cref="EndAsync"/>.</returns>
     /// <exception cref="IOException">The line can't be written, so the action must not be started.</exception>
     /// <exception cref="UnauthorizedAccessException">
     /// The file may not be written, so the action must not be started.
@@ -56,7 +53,6 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     }
 
     /// <summary>Records the outcome of an action.</summary>
-    /// <param name="entry">The entry that <see cref="BeginAsync"/> returned.</param>
     /// <param name="outcome">
     /// The outcome: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.
     /// </param>
@@ -90,7 +86,6 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <summary>The outcome of an action that may or may not have taken effect.</summary>
     public const string Unknown = "unknown";
 
-    /// <summary>Whether an exception says that a line can't be written.</summary>
     public static bool IsFailure(Exception failed) => failed is IOException or UnauthorizedAccessException;
 
     public void Dispose()
@@ -192,5 +187,4 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
 
 /// <summary>An action whose start is recorded in the audit log.</summary>
 /// <param name="Id">The id that links its two lines.</param>
-/// <param name="StartedAt">When it started, on the log's monotonic clock.</param>
 internal sealed record AuditEntry(AuditAction Action, string Id, long StartedAt);

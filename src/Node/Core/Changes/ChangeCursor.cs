@@ -62,8 +62,6 @@ internal sealed class ChangeCursor : IDisposable
     // Whether the last slice ended with AtEnd, and no new one has started.
     private volatile bool _isAtEnd;
 
-    /// <param name="hub">The node's changes.</param>
-    /// <param name="filter">Which changes.</param>
     /// <param name="next">The first revision, which may be in the future.</param>
     /// <param name="takesEvents">Whether its receiver takes the events that the hub renders for all readers.</param>
     /// <param name="wake">Called when there may be more, instead of completing <see cref="WaitAsync"/>.</param>
@@ -89,7 +87,6 @@ internal sealed class ChangeCursor : IDisposable
     /// </summary>
     public long Position { get; private set; }
 
-    /// <summary>Whether the last slice ended inside a transaction.</summary>
     public bool IsInsideTransaction => _resumeAt.Revision > 0;
 
     /// <summary>What the last slice's scan of the change log cost, in bytes, whatever it yielded.</summary>
@@ -124,8 +121,6 @@ internal sealed class ChangeCursor : IDisposable
     }
 
     /// <summary>Yields a slice.</summary>
-    /// <param name="receiver">Receives the changes.</param>
-    /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IChangeReceiver receiver, CancellationToken cancellation)
     {
         _isAtEnd = false;

@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>Which changes a reader wants.</summary>
 internal sealed class ChangeFilter
 {
     /// <summary>The bookkeeping of subscriptions, which a reader gets only by naming it.</summary>
@@ -50,17 +49,13 @@ internal sealed class ChangeFilter
     /// <summary>The rows' table; null for every table.</summary>
     public string? TableName { get; }
 
-    /// <summary>The table's name in UTF-8.</summary>
     public byte[]? Table { get; }
 
-    /// <summary>What the keys begin with.</summary>
     public byte[] Prefix { get; }
 
-    /// <summary>Whether rows of a table are wanted.</summary>
     public bool WantsTable(ReadOnlySpan<byte> table) =>
         Table is null ? !(IsSystemTable(table) && IsHidden(table)) : table.SequenceEqual(Table);
 
-    /// <summary>Whether a change is wanted.</summary>
     public bool Wants(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
         Wants(operation) && WantsTable(table) && key.StartsWith(Prefix);
 

@@ -34,7 +34,6 @@ internal sealed partial class ChangeHub
     /// <summary>Lists a feed in <see cref="Feeds"/>. This does not count against the limit of readers.</summary>
     public void Add(Feed feed) => _feeds.TryAdd(feed, 0);
 
-    /// <summary>Removes a feed from <see cref="Feeds"/>.</summary>
     public void Remove(Feed feed) => _feeds.TryRemove(feed, out _);
 
     /// <summary>
@@ -51,6 +50,5 @@ internal sealed partial class ChangeHub
         return false;
     }
 
-    /// <summary>Releases a reader's slot.</summary>
     public void Leave() => Interlocked.Decrement(ref _readers);
 }

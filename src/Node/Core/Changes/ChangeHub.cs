@@ -55,9 +55,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private long _deduplication;
 
     /// <summary>Starts the hub. It does nothing while there is no reader.</summary>
-    /// <param name="consensus">Signals when more is applied.</param>
     /// <param name="store">The rows and the change log.</param>
-    /// <param name="limits">The limits for readers.</param>
     /// <param name="cursorSuffix">The suffix of a revision in a cursor, which identifies the history.</param>
     public ChangeHub(
         IConsensus consensus,
@@ -85,13 +83,10 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         );
     }
 
-    /// <summary>The rows and the change log.</summary>
     public IStateMachine Store { get; }
 
-    /// <summary>The limits for readers.</summary>
     public FeedLimits Limits { get; }
 
-    /// <summary>The clock.</summary>
     public TimeProvider Time { get; }
 
     /// <summary>The suffix of a revision in a cursor, which identifies the history.</summary>
@@ -100,7 +95,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>The node's table definitions, by which rows are formatted.</summary>
     public Definitions Tables { get; } = new();
 
-    /// <summary>The newest events.</summary>
     public RecentEvents Recent { get; }
 
     /// <summary>Retains compacted history for a few seconds, so that readers that kept up can still read it.</summary>
@@ -109,7 +103,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>The revision up to which the hub has marked all interested readers. It never decreases.</summary>
     public long Reached => Volatile.Read(ref _reached);
 
-    /// <summary>The number of readers that wait for a permit.</summary>
     public int WaitingReaders => _readPermits.Waiting;
 
     /// <summary>Whether the node stops: all readers are to end.</summary>
@@ -126,7 +119,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// never take all processors from the writers. Callers take turns, however many readers each has.
     /// </summary>
     /// <param name="owner">The reader's caller. All readers without one count as one caller.</param>
-    /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FairQueue<string>.Permit> AcquirePermitAsync(string? owner, CancellationToken cancellation)
     {
         cancellation.ThrowIfCancellationRequested();
@@ -155,7 +147,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
     }
 
-    /// <summary>Unregisters a reader.</summary>
     public void Unsubscribe(Subscriber reader)
     {
         lock (_gate)
@@ -164,7 +155,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
     }
 
-    /// <summary>Asks all readers to end.</summary>
     public void Stop()
     {
         _stop.Cancel();
@@ -235,7 +225,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         }
     }
 
-    /// <summary>Completes when there is a reader.</summary>
     private Task WaitForReaderAsync()
     {
         lock (_gate)

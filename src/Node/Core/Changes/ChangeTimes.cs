@@ -2,7 +2,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>Looks up the times of revisions.</summary>
 internal static class ChangeTimes
 {
     /// <summary>The time of a revision that a view has, in microseconds since 1970 (UTC).</summary>

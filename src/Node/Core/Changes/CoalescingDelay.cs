@@ -29,7 +29,6 @@ internal sealed class CoalescingDelay
     /// </summary>
     private TimeSpan _pauseDue;
 
-    /// <summary>The maximum delay of a change.</summary>
     public static TimeSpan MaxPause { get; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>

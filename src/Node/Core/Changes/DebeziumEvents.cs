@@ -13,9 +13,7 @@ namespace RaftCluster.Node.Core.Changes;
 /// <see cref="Receive"/> first holds a. Its second call writes a without an id, and holds b. Then
 /// <see cref="EndTransaction"/> writes b with the id 7.
 /// </remarks>
-/// <param name="filter">What the reader wants.</param>
 /// <param name="envelope">Writes the envelopes.</param>
-/// <param name="shaper">Reads the rows.</param>
 internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope, RowShaper shaper) : IFeedEvents
 {
     private const int MaxRetainedCapacity = 64 << 10;

@@ -17,7 +17,6 @@ internal sealed class DebeziumJson(string cluster, bool hasKeyColumn)
     );
 
     /// <summary>Writes one change, on one line.</summary>
-    /// <param name="output">Receives the JSON.</param>
     /// <param name="change">The change. Its fields are JSON text already, and empty if they are missing.</param>
     public void Write(IBufferWriter<byte> output, in EventFields change)
     {

@@ -35,7 +35,6 @@ internal sealed class DroppedHistory : IDisposable
     private readonly ITimer _timer;
     private bool _isDisposed;
 
-    /// <param name="hub">The hub, whose store calls this from now on.</param>
     public DroppedHistory(ChangeHub hub)
     {
         _hub = hub;
@@ -54,7 +53,6 @@ internal sealed class DroppedHistory : IDisposable
     /// <summary>Registers a reader that has reached the end of the change log.</summary>
     public void Add(ChangeCursor cursor) => _cursors.TryAdd(cursor, 0);
 
-    /// <summary>Unregisters a reader.</summary>
     public void Remove(ChangeCursor cursor) => _cursors.TryRemove(cursor, out _);
 
     /// <summary>

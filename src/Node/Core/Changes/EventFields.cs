@@ -13,31 +13,25 @@ internal ref struct EventFields
     /// </summary>
     private static readonly JsonReaderOptions _deep = new() { MaxDepth = 256 };
 
-    /// <summary>The event's id.</summary>
     public ReadOnlySpan<byte> Id { get; private set; }
 
     /// <summary>The operation's name, without quotes.</summary>
     public ReadOnlySpan<byte> Operation { get; private set; }
 
-    /// <summary>The row's table.</summary>
     public ReadOnlySpan<byte> Table { get; private set; }
 
-    /// <summary>The row's key.</summary>
     public ReadOnlySpan<byte> Key { get; private set; }
 
     /// <summary>The key in base64, if it is not UTF-8.</summary>
     public ReadOnlySpan<byte> Key64 { get; private set; }
 
-    /// <summary>The row before the change.</summary>
     public ReadOnlySpan<byte> Before { get; private set; }
 
-    /// <summary>The row after the change.</summary>
     public ReadOnlySpan<byte> After { get; private set; }
 
     /// <summary>The site that wrote the change.</summary>
     public ReadOnlySpan<byte> Site { get; private set; }
 
-    /// <summary>The time of the change.</summary>
     public ReadOnlySpan<byte> At { get; private set; }
 
     /// <summary>That time in milliseconds since 1970.</summary>
@@ -98,7 +92,6 @@ internal ref struct EventFields
         return fields;
     }
 
-    /// <summary>The text of a member that is a string.</summary>
     public static string TextOf(ReadOnlySpan<byte> jsonString)
     {
         var reader = new Utf8JsonReader(jsonString);

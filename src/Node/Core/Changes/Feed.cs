@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>The phase of a reader of the change feed.</summary>
 internal enum FeedPhase
 {
     /// <summary>It is being sent the initial rows.</summary>
@@ -123,7 +122,6 @@ internal sealed class Feed : IDisposable
     /// <summary>
     /// Writes a slice of the initial rows or of the events, and returns what the caller must do next.
     /// </summary>
-    /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IFeedOutput output, CancellationToken cancellation)
     {
         _events.Begin(output);

@@ -8,8 +8,6 @@ namespace RaftCluster.Node.Core.Changes;
 /// <see cref="SliceBytes"/>. A slice may end in the middle of an event: a range delete of a million rows is sent as it
 /// is read.
 /// </summary>
-/// <param name="filter">What the reader wants.</param>
-/// <param name="shaper">Reads the rows.</param>
 internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEventReceiver, IFeedEvents
 {
     /// <summary>How much is written from one view before it is sent.</summary>

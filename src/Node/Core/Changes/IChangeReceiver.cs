@@ -21,7 +21,6 @@ internal interface IChangeReceiver
     /// <returns>False to end the slice inside this transaction. The next slice continues after this change.</returns>
     bool Receive(IChangeIterator change);
 
-    /// <summary>Called after the last change of a transaction.</summary>
     void EndTransaction();
 }
 

@@ -11,10 +11,8 @@ internal sealed class Interests
     private readonly Prefixes _everyTable = new();
     private readonly Dictionary<byte[], Prefixes> _tables = new(KeysByBytes.Instance);
 
-    /// <summary>How many readers there are.</summary>
     public int Count { get; private set; }
 
-    /// <summary>All readers.</summary>
     public IEnumerable<Subscriber> All => _tables.Values.Prepend(_everyTable).SelectMany(prefixes => prefixes.All);
 
     public void Add(Subscriber reader)
@@ -63,7 +61,6 @@ internal sealed class Interests
         }
     }
 
-    /// <summary>The readers of one table, or of every table, by their prefixes.</summary>
     private sealed class Prefixes
     {
         // Maps a prefix length to the prefixes of that length, and each of them to its readers.

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Core.Changes;
 /// </summary>
 internal sealed class RenderedEvent
 {
-    /// <summary>What ends a framed event.</summary>
     public static ReadOnlySpan<byte> FrameEnd => "\n\n"u8;
 
     private readonly byte[] _framed;
@@ -43,7 +42,6 @@ internal sealed class RenderedEvent
     /// <summary>About how many bytes of memory it takes, with 24 for each piece and 128 for the objects.</summary>
     public long Length => _framed.Length + _names.Length + (_pieces.Length * 24) + 128;
 
-    /// <summary>Creates the placeholder for an event that is too large.</summary>
     public static RenderedEvent TooLarge(IEnumerable<Subscriber> wantedBy) => new(wantedBy);
 
     /// <summary>Whether a reader wants an event that is too large.</summary>
@@ -55,10 +53,8 @@ internal sealed class RenderedEvent
     /// <summary>The whole event's data.</summary>
     public ReadOnlySpan<byte> Data => _framed.AsSpan(_dataStart, _framed.Length - _dataStart - FrameEnd.Length);
 
-    /// <summary>The frame's beginning, before the data.</summary>
     public ReadOnlySpan<byte> FrameBegin => _framed.AsSpan(0, _dataStart);
 
-    /// <summary>How many of its changes a reader wants.</summary>
     public int CountWanted(ChangeFilter filter)
     {
         var wanted = 0;

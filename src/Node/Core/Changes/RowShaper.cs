@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Core.Changes;
 /// Formats stored rows as a read at a revision would: with the columns that their table had then. Feeds and
 /// subscriptions pass every row through it. Not thread-safe.
 /// </summary>
-/// <param name="tables">The node's definitions.</param>
 internal sealed class RowShaper(Definitions tables)
 {
     // The result of the last lookup, because consecutive rows are mostly of one table. The revisions are -1 before the

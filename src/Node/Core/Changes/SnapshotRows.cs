@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Core.Changes;
 /// its own view. Each event has several rows. A reader resumes among them by a <see cref="SnapshotPosition"/>.
 /// </summary>
 /// <param name="filter">The reader's filter. Its kinds of change are ignored.</param>
-/// <param name="shaper">Formats the rows.</param>
 /// <param name="enveloped">
 /// For a feed in Debezium's format, the writer that makes each row an event of its own; otherwise null. The caller
 /// starts each of that writer's slices.
@@ -60,8 +59,6 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     }
 
     /// <summary>Writes a slice.</summary>
-    /// <param name="view">The view to read in.</param>
-    /// <param name="maxBytes">About how many bytes may be written.</param>
     /// <returns>Whether it was the last.</returns>
     public bool Write(IFeedOutput output, IRowReader view, long maxBytes)
     {

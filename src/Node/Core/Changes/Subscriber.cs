@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Core.Changes;
 /// reader. A mark is the number of a revision with a change that passes the reader's filter. The hub adds marks, and
 /// the reader takes them.
 /// </summary>
-/// <param name="filter">What it wants.</param>
 /// <param name="wake">
 /// Called instead of completing <see cref="WaitAsync"/>, for a caller that waits for several subscribers; otherwise
 /// null.
@@ -38,7 +37,6 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     private int _count;
     private volatile bool _isReset;
 
-    /// <summary>What it wants.</summary>
     public ChangeFilter Filter => filter;
 
     /// <summary>Whether it reads its changes from the store, and so needs no rendered events.</summary>
@@ -96,7 +94,6 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     }
 
     /// <summary>Removes and returns the marks up to a revision.</summary>
-    /// <param name="reached">The revision up to which the hub has published.</param>
     /// <param name="revisions">Cleared, and filled with the marked revisions if they were stored individually.</param>
     /// <returns>
     /// The first revision that may be relevant; 0 for none. If <paramref name="revisions"/> is empty, any later one may

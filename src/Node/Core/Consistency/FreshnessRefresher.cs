@@ -16,7 +16,6 @@ public sealed class FreshnessRefresher : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _run;
 
-    /// <summary>Starts the background task.</summary>
     public FreshnessRefresher(ReadGate gate, Freshness freshness, TimeProvider time) =>
         _run = BackgroundTasks.RunAsync(
             "freshness",

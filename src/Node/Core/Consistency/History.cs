@@ -17,7 +17,6 @@ public readonly record struct History(ulong ClusterId, int Epoch)
             ? ""
             : string.Create(System.Globalization.CultureInfo.InvariantCulture, $"@{Epoch}-{ClusterId >> 32:x8}");
 
-    /// <summary>The history as text for messages.</summary>
     public override string ToString() =>
         string.Create(System.Globalization.CultureInfo.InvariantCulture, $"cluster {ClusterId:x16}, epoch {Epoch}");
 

@@ -27,7 +27,6 @@ internal sealed class LongReads : IDisposable
     /// <param name="maxThreads">The maximum number of threads; null for all processors but one.</param>
     public LongReads(int? maxThreads = null) => _maxThreads = maxThreads ?? Math.Max(1, Environment.ProcessorCount - 1);
 
-    /// <summary>Whether some read waits for a time slice.</summary>
     public bool AnyWaits => _ready.CurrentCount > 0;
 
     /// <summary>
@@ -39,7 +38,6 @@ internal sealed class LongReads : IDisposable
     /// <summary>The clock for time slices. A simulation stops it, so that its reads stay on its one thread.</summary>
     public Func<long> Milliseconds { get; set; } = static () => Environment.TickCount64;
 
-    /// <summary>Queues a read's continuation in its lane.</summary>
     public void Enqueue(ReadLane lane, Action read)
     {
         lock (_gate)
@@ -129,8 +127,6 @@ internal readonly record struct ReadLane(string? Caller, bool ChecksWrite);
 /// The time slice of one read. Code that scans rows checks <see cref="ShouldYield"/> after each row, and awaits
 /// <see cref="YieldAsync(CancellationToken)"/> when it is true.
 /// </summary>
-/// <param name="threads">The threads on which the read continues.</param>
-/// <param name="lane">The lane in which it waits.</param>
 internal sealed class Pace(LongReads threads, ReadLane lane = default)
 {
     /// <summary>How long a read may hold a thread of the pool: most are done by then.</summary>
@@ -188,7 +184,6 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     public ConfiguredTaskAwaitable EndAsync() =>
         Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
-    /// <summary>The awaitable for the next slice.</summary>
     internal readonly struct NextSlice(Pace pace, long heldBytes) : ICriticalNotifyCompletion
     {
         public bool IsCompleted => false;

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Core.Consistency;
 
-/// <summary>How fresh a read must be.</summary>
 public enum ReadConsistency : byte
 {
     /// <summary>It sees every write that was acknowledged before it began, anywhere.</summary>
@@ -17,12 +16,10 @@ public enum ReadConsistency : byte
 }
 
 /// <summary>The freshness that a reader requests.</summary>
-/// <param name="Consistency">How fresh the response must be.</param>
 /// <param name="SeenRevision">With <see cref="ReadConsistency.Session"/>: the last revision the session saw.</param>
 /// <param name="MaxStaleness">With <see cref="ReadConsistency.Bounded"/>: how far behind the response may be.</param>
 public readonly record struct ReadFreshness(ReadConsistency Consistency, long SeenRevision, TimeSpan MaxStaleness);
 
-/// <summary>The result of waiting at the <see cref="ReadGate"/>.</summary>
 public enum ReadGateResult : byte
 {
     /// <summary>The replica is fresh enough: a view taken from now on may be served.</summary>

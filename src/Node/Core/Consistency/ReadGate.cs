@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Core.Consistency;
 public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshness freshness)
 {
     /// <summary>Waits until the replica is fresh enough.</summary>
-    /// <param name="requested">The requested freshness.</param>
     /// <param name="cancellation">Cancelled when the reader waits no longer.</param>
     public ValueTask<ReadGateResult> OpenAsync(ReadFreshness requested, CancellationToken cancellation) =>
         requested.Consistency switch
@@ -28,7 +27,6 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
             _ => throw Expect.Unhandled(requested.Consistency),
         };
 
-    /// <summary>Waits until a revision is applied here.</summary>
     public async ValueTask<ReadGateResult> WaitForRevisionAsync(long revision, CancellationToken cancellation)
     {
         try

@@ -8,10 +8,8 @@ namespace RaftCluster.Node.Core.Consistency;
 /// its client has seen. It must be rejected if that revision is of another history, in which the same number meant
 /// other writes.
 /// </summary>
-/// <param name="cluster">The cluster's id and epoch.</param>
 /// <param name="consensus">Provides the random number that the cluster drew.</param>
 /// <param name="store">Provides the timelines.</param>
-/// <param name="logger">Where it logs clients of another history.</param>
 /// <remarks>
 /// A cluster gets another history in three ways, and each shows in another part of the token:
 /// <para>
@@ -36,7 +34,6 @@ internal sealed partial class SessionHistory(
     ILogger logger
 )
 {
-    /// <summary>The error for a client of an earlier cluster with the same members.</summary>
     private const string EarlierClusterError =
         "is of an earlier cluster with the same members: this one restarted with empty folders";
 

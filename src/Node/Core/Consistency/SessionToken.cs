@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Core.Consistency;
 /// A client detects a restored cluster by comparing the first 12 or 17 characters of two tokens. So the leading fields
 /// must not move, and a new field must be a new part. A site is one of several clusters that share tables.
 /// </summary>
-/// <param name="ClusterId">The cluster whose history is meant.</param>
 /// <param name="Epoch">
 /// Which history of that cluster: a restored backup starts another. See <see cref="SessionHistory"/>.
 /// </param>
@@ -32,7 +31,6 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     private const byte Format = 1;
     private const byte FormatOfRestarts = 2;
 
-    // The kinds of parts.
     private const byte TimelinePart = 1;
     private const byte SitePart = 2;
 
@@ -69,10 +67,8 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     /// </summary>
     public SitePosition Site { get; init; }
 
-    /// <summary>The history that the token belongs to.</summary>
     public History History => new(ClusterId, Epoch);
 
-    /// <summary>Its revision, with the timeline.</summary>
     public TimelinePosition Position => new(Timeline, Revision);
 
     // A site's token has both parts even without a timeline, so that all have one length.

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Core.Consistency;
 /// <param name="Id">
 /// The site's current id, which a restore changes. Revisions are comparable only under the same id.
 /// </param>
-/// <param name="Revision">A revision of that site.</param>
 /// <param name="Time">
 /// A time in that site's log, in microseconds since 1970. For a session it is at or after the time of its revision, and
 /// for a link at or before it. So comparing the two never overstates the link's progress.

@@ -8,10 +8,8 @@ internal static class WhileLeading
 {
     /// <summary>Runs some work once for each term in which this node leads, and never twice at once.</summary>
     /// <param name="name">Names the work in the log. After an exception it restarts within the term.</param>
-    /// <param name="cluster">Reports when this node leads.</param>
     /// <param name="serve">The work. It gets the term, and a token that is cancelled when that leadership ends.</param>
     /// <param name="fail">Ends the process when the work can't read the rows.</param>
-    /// <param name="stop">Cancelled when the node stops.</param>
     public static Task RunAsync(
         string name,
         IClusterStatus cluster,

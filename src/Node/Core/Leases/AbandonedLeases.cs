@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Core.Leases;
 /// one proposal is in flight at a time, and the leases that arrive meanwhile share the next one. Each holder and waiter
 /// of a lock has a lease, and ending that lease removes it from the lock. <see cref="LockVisits"/> calls this.
 /// </summary>
-/// <param name="consensus">Proposes the ends.</param>
 internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
 {
     private const int MaxPerTransaction = 1000;

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Core.Leases;
 /// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease can have that
 /// many keys if it was filled on nodes with more memory, or under release 0.2.0, which did not limit them.
 /// </summary>
-/// <param name="consensus">Proposes the steps.</param>
 /// <param name="budget">The memory for the keys of one revision.</param>
 /// <remarks>
 /// Ending a lease deletes all its rows in one log entry. A step is an earlier entry that deletes only some of them. One
@@ -34,9 +33,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     public ImmutableArray<Fence> Fences { get; init; } = [];
 
     /// <summary>Removes rows of a lease that exceeds the budget, until only those of one step are left.</summary>
-    /// <param name="id">The lease.</param>
     /// <param name="term">The Raft term in which it expired; 0 when it is revoked.</param>
-    /// <param name="cancellation">Cancels the steps.</param>
     /// <param name="maxCost">The maximum disk space in bytes that a step, or the end, may need.</param>
     /// <returns>Null when the lease can be ended now; otherwise the result to report for its end.</returns>
     public async ValueTask<Proposal?> TrimAsync(

@@ -46,10 +46,8 @@ internal sealed partial class LeaseExpiries
     private readonly Dictionary<long, Entry> _leases = [];
     private PriorityQueue<long, TimeSpan> _due = new();
 
-    /// <summary>How many leases there are.</summary>
     public int Count => _leases.Count;
 
-    /// <summary>The number of items in the heap.</summary>
     public int HeapSize => _due.Count;
 
     /// <summary>When to check again; null when nothing can expire. It may be too early, but never too late.</summary>
@@ -209,7 +207,6 @@ internal sealed partial class LeaseExpiries
         && lease is { WasKeptAlive: true, IsEnding: false }
         && lease.ExpiresAt > now;
 
-    /// <summary>Whether a lease is there and is being ended.</summary>
     public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;
 
     /// <summary>Whether a lease is still there, and still being ended.</summary>
@@ -219,8 +216,6 @@ internal sealed partial class LeaseExpiries
     /// <summary>
     /// Returns the expired leases, and marks them as ending, so that they can't be kept alive any more.
     /// </summary>
-    /// <param name="now">The moment.</param>
-    /// <param name="maxCount">The maximum number.</param>
     public List<DueLease> TakeDue(TimeSpan now, int maxCount)
     {
         var due = new List<DueLease>();

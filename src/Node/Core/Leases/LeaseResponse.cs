@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Core.Leases;
 
-/// <summary>The state of a lease, as the leader reports it.</summary>
 public abstract record LeaseResponse
 {
     private LeaseResponse() { }
@@ -10,7 +9,6 @@ public abstract record LeaseResponse
     /// <param name="Remaining">The minimum time that it has left.</param>
     public sealed record Alive(TimeSpan Ttl, TimeSpan Remaining) : LeaseResponse;
 
-    /// <summary>There is no such lease.</summary>
     public sealed record Absent : LeaseResponse;
 
     /// <summary>

@@ -155,7 +155,6 @@ public sealed partial class LeaseService
     }
 
     /// <summary>Makes one attempt to end leases. A single lease that is too large first loses rows in steps.</summary>
-    /// <param name="tenure">This term's state.</param>
     /// <param name="steps">Removes the rows of a single lease that is too large.</param>
     /// <param name="maxCost">The <see cref="EntryCost"/> above which a lease is too large.</param>
     private async Task<Proposal> TryEndAsync(Tenure tenure, List<DueLease> leases, LargeLeases steps, long maxCost)

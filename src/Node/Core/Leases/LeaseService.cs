@@ -84,14 +84,12 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <summary>The monotonic time since the service was created. All expiry times are on this scale.</summary>
     private TimeSpan Now => _time.GetElapsedTime(_createdAt);
 
-    /// <summary>Starts to track leases whenever this node leads.</summary>
     public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
 
     /// <summary>
     /// Gives a lease its full TTL from this call on. A majority confirms the leadership after the call has started. So
     /// any later leader is elected after that. It finds no earlier deadline in the log, and so gives a full TTL.
     /// </summary>
-    /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     public async ValueTask<LeaseResponse> KeepAliveAsync(long id, CancellationToken cancellation) =>
         (await KeepAliveAsync([id], cancellation))[0];

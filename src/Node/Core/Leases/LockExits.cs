@@ -5,7 +5,6 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Core.Leases;
 
-/// <summary>The outcome for a waiter that has stopped waiting for a lock.</summary>
 public abstract record LockExit
 {
     private LockExit() { }
@@ -15,12 +14,9 @@ public abstract record LockExit
     public sealed record Left(long Revision) : LockExit;
 
     /// <summary>It was granted the lock at the last moment, and holds it.</summary>
-    /// <param name="Holder">The grant.</param>
-    /// <param name="Fence">The grant's fencing token.</param>
     /// <param name="Revision">The revision at which that is true.</param>
     public sealed record Holds(LockHolder Holder, long Fence, long Revision) : LockExit;
 
-    /// <summary>The outcome is unknown.</summary>
     public sealed record Unknown : LockExit;
 }
 
@@ -28,7 +24,6 @@ public abstract record LockExit
 /// Removes the waiters that stop waiting from a lock's queue. The lock's row lists all waiters, so removing them one by
 /// one costs the square of their number. Waiters that leave during a removal are therefore batched into the next one.
 /// </summary>
-/// <param name="consensus">Proposes the removals.</param>
 public sealed class LockExits(IProposer consensus, IStateMachine store)
 {
     /// <summary>
@@ -48,8 +43,6 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>Removes a waiter. If it holds the lock by now, it keeps it.</summary>
-    /// <param name="owner">The waiter.</param>
-    /// <param name="cancellation">Cancels the removal.</param>
     public async ValueTask<LockExit> LeaveAsync(string name, string owner, CancellationToken cancellation)
     {
         var leaver = new Leaver(owner, cancellation);

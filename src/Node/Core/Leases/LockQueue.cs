@@ -4,15 +4,12 @@ using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Core.Leases;
 
-/// <summary>The outcome of waiting for a lock.</summary>
 public abstract record LockWaitResult
 {
     private LockWaitResult() { }
 
     /// <summary>It holds the lock now, and this node leads.</summary>
-    /// <param name="Fence">The grant's fencing token.</param>
     /// <param name="Lease">Its lease, which has just been given its full TTL.</param>
-    /// <param name="Ttl">The lease's TTL.</param>
     /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
     /// <param name="Revision">The revision at which that is true.</param>
     public sealed record Holds(long Fence, long Lease, TimeSpan Ttl, long Since, long Revision) : LockWaitResult;

@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Core.Leases;
 /// For example, A holds a lock, and B and C wait. B's connection breaks. If B retries within a second, it is still
 /// ahead of C. If A releases the lock before B is back, B's lease is ended and C gets the lock.
 /// </remarks>
-/// <param name="consensus">Proposes the end of abandoned leases.</param>
 public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvider time)
 {
     /// <summary>How long a position in the queue is kept for a retry.</summary>
@@ -31,9 +30,6 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     private int _gracePeriods;
 
     /// <summary>Registers a request. Dispose the result when the request ends.</summary>
-    /// <param name="name">The lock.</param>
-    /// <param name="owner">The requesting owner.</param>
-    /// <param name="guardBytes">The length of the requested guards.</param>
     public Visit Enter(string name, string owner, long guardBytes = 0)
     {
         lock (_gate)

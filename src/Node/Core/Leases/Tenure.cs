@@ -47,7 +47,6 @@ internal sealed class Tenure(long term)
     /// <summary>Cancelled when the node no longer leads in this term.</summary>
     public CancellationToken Cancellation => _ended.Token;
 
-    /// <summary>Whether the tenure has ended.</summary>
     public bool HasEnded => _ended.IsCancellationRequested;
 
     /// <summary>Completes when all leases are loaded, or the tenure has ended.</summary>

@@ -5,7 +5,6 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Core.Membership;
 
-/// <summary>The JSON body of <c>/v1/members</c>.</summary>
 [Described(Name = "Members")]
 internal sealed record MembersBody(
     [Described("The cluster's name.")] string Cluster,

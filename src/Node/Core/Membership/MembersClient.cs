@@ -14,7 +14,6 @@ internal abstract record MembersReply
 {
     private MembersReply() { }
 
-    /// <summary>The request succeeded, and these are the members.</summary>
     public sealed record Done(MembersBody Members) : MembersReply;
 
     /// <summary>The request failed for now, and may be retried.</summary>
@@ -74,7 +73,6 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         );
 
     /// <summary>Lists the members.</summary>
-    /// <param name="url">The node's API.</param>
     /// <param name="wait">How long it may wait for a leader.</param>
     public Task<MembersReply> ListAsync(Uri url, CancellationToken token, string wait = "2s") =>
         SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
@@ -89,7 +87,6 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             token
         );
 
-    /// <summary>Sets this node's priority to that of its options.</summary>
     public Task<MembersReply> SetPriorityAsync(Uri url, NodeOptions options, CancellationToken token) =>
         SendAsync(
             HttpMethod.Patch,
@@ -99,7 +96,6 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             token
         );
 
-    /// <summary>Announces this node's <c>--zone</c>.</summary>
     public Task<MembersReply> SetZoneAsync(Uri url, NodeOptions options, CancellationToken token) =>
         SendAsync(
             HttpMethod.Patch,

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Core.Routing;
 
-/// <summary>The outcome of forwarding a request to the leader.</summary>
 internal enum Forwarded
 {
     /// <summary>The leader responded, and its response was passed to the client.</summary>

@@ -24,7 +24,6 @@ internal sealed class TableRouter(IStateMachine store)
     // The tables whose drop another node has applied, each by the revision that created it.
     private ImmutableHashSet<long> _droppedElsewhere = [];
 
-    /// <summary>The tables without a leader.</summary>
     public IReadOnlyCollection<Table> Leaderless => Newest().ByName.Values;
 
     /// <summary>The placed tables, whose rows are each on some of the members.</summary>
@@ -47,7 +46,6 @@ internal sealed class TableRouter(IStateMachine store)
     /// Whether this node has applied the drop of a table without a leader: it has applied the table's creation, and the
     /// table is not there.
     /// </summary>
-    /// <param name="created">The revision that created the table.</param>
     public bool IsGone(long created)
     {
         var cache = Newest();

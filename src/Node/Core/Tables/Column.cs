@@ -8,8 +8,6 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>One column of a table.</summary>
 /// <param name="Name">Its name: 1 to 128 bytes of UTF-8 without control characters and colons.</param>
-/// <param name="Type">The type of its values.</param>
-/// <param name="Nullable">Whether a row may have no value in it.</param>
 /// <param name="Default">The value for a new row that omits the column; null for none.</param>
 /// <param name="ValueInOlderRows">
 /// The JSON value that readers see in rows that are older than the column; null for none. It is fixed when the column
@@ -28,7 +26,6 @@ internal sealed record Column(
     /// <summary>The merge rule for concurrent writes. It applies only in tables whose columns are merged.</summary>
     public ColumnRule Merge { get; init; }
 
-    /// <summary>The name in UTF-8, as stored in a row.</summary>
     public byte[] Utf8Name { get; } = Encoding.UTF8.GetBytes(Name);
 
     /// <summary>The values for which <see cref="Shows"/> holds.</summary>
@@ -47,7 +44,6 @@ internal sealed record Column(
 
     public ValueKinds Hidden => ValueKinds.All & ~Shown;
 
-    /// <summary>Whether a put that omits it is rejected.</summary>
     public bool MustBeGiven => !Nullable && Default is null;
 
     /// <summary>

@@ -45,7 +45,6 @@ internal static class ColumnTypes
         return type.Check(value.RootElement) is null ? type.TextOf(value.RootElement) : null;
     }
 
-    /// <summary>Names a value's type, for an error message.</summary>
     public static string Describe(in JsonElement value) =>
         value.ValueKind switch
         {

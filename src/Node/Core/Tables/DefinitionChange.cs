@@ -48,8 +48,6 @@ internal static class DefinitionChange
     ) => Decide(before, requested, out after, out var checks) ?? checks.FirstOrDefault()?.Error;
 
     /// <summary>Validates a change, and computes the definition to store.</summary>
-    /// <param name="before">The current definition.</param>
-    /// <param name="requested">The requested definition.</param>
     /// <param name="after">
     /// The definition to store: the requested one, plus the values that older rows show in the columns they lack.
     /// </param>

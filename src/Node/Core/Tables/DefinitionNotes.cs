@@ -13,12 +13,10 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="Warnings">Sentences for people.</param>
 internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArray<string> Warnings)
 {
-    /// <summary>Nothing to report.</summary>
     public static DefinitionNotes None { get; } = new([], []);
 
     /// <summary>Compares a request with its effect.</summary>
     /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="after">The definition that is stored.</param>
     public static DefinitionNotes Of(RequestedDefinition request, TableDefinition? before, TableDefinition after)
     {
         var retained = ImmutableArray.CreateBuilder<string>();

@@ -29,8 +29,6 @@ internal static class DefinitionReader
 
     /// <summary>Parses and validates a caller's definition, which is already known to be strict JSON.</summary>
     /// <param name="table">The table's name, which the definition may repeat.</param>
-    /// <param name="json">The definition.</param>
-    /// <param name="definition">What was read.</param>
     /// <returns>The validation error; null if there is none.</returns>
     public static ValidationError? Read(string table, JsonElement json, out TableDefinition definition) =>
         Read(table, new ObjectReader(json, inTextOrder: true), out definition);

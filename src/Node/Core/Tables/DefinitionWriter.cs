@@ -24,18 +24,14 @@ internal static class DefinitionWriter
         Stored,
     }
 
-    /// <summary>Writes the members that a caller sees into an open object.</summary>
     public static void Write(Utf8JsonWriter json, TableDefinition definition) =>
         Write(json, definition, Form.ForCaller);
 
-    /// <summary>Writes the members for an item of the list of tables.</summary>
     public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
         Write(json, definition, Form.ForList);
 
-    /// <summary>The form that a caller reads, without the table's name.</summary>
     public static byte[] ForCaller(TableDefinition definition) => TextOf(definition, Form.ForCaller);
 
-    /// <summary>The form that is sent to other sites.</summary>
     public static byte[] ForSites(TableDefinition definition) => TextOf(definition, Form.ForSites);
 
     /// <summary>The form that is stored in <c>$tables</c>. The same definition always gives the same bytes.</summary>

@@ -50,7 +50,6 @@ internal sealed class Definitions
         return size.Bytes + (size.Rows * OverheadBytes);
     }
 
-    /// <summary>The part of the budget that one table uses, given the length of its stored definition.</summary>
     public static long BytesOf(string name, int length) => name.Length + length + OverheadBytes;
 
     /// <summary>Parses a row of <see cref="SystemTables.Tables"/>, without caching it.</summary>
@@ -64,8 +63,6 @@ internal sealed class Definitions
     /// Finds a table in order to access its rows. A built-in table is returned without a lookup, so <c>kv</c> comes
     /// without the quota that its definition may have.
     /// </summary>
-    /// <param name="rows">A view of the rows.</param>
-    /// <param name="revision">As of which revision.</param>
     /// <returns>Null when there was none.</returns>
     public Table? Find(IRowReader rows, string name, long revision)
     {

@@ -30,7 +30,6 @@ internal static class ExactJson
         }
     }
 
-    /// <summary>Writes a text as <c>value</c>.</summary>
     public static void WriteText(Utf8JsonWriter json, ReadOnlySpan<byte> text)
     {
         json.WritePropertyName("value"u8);

@@ -35,7 +35,6 @@ internal static class HomeDefinition
     /// <summary>The turn of a home for which no move is recorded.</summary>
     private const long FirstTurn = 1;
 
-    /// <summary>Reads what a caller sent as <c>home</c>.</summary>
     public static ValidationError? Read(JsonElement json, out ImmutableArray<TableHome> homes)
     {
         homes = [];
@@ -119,9 +118,7 @@ internal static class HomeDefinition
 
     /// <summary>Validates a requested change of the homes, and computes the homes to store.</summary>
     /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="requested">The requested definition.</param>
     /// <param name="isForced">Whether to take homes away from a lost site.</param>
-    /// <param name="homes">The homes to store.</param>
     /// <returns>Why the change is not possible; null if it is.</returns>
     public static ValidationError? Decide(
         TableDefinition? before,
@@ -210,8 +207,6 @@ internal static class HomeDefinition
     }
 
     /// <summary>Merges the homes that another site reports into the local ones.</summary>
-    /// <param name="local">The local homes.</param>
-    /// <param name="remote">The other site's homes.</param>
     /// <param name="reportingSite">
     /// The other site. Everything that it had written before this report has arrived here.
     /// </param>
@@ -331,7 +326,6 @@ internal static class HomeDefinition
     }
 
     /// <summary>Writes the JSON member <c>home</c>; nothing for a table without homes.</summary>
-    /// <param name="json">The output.</param>
     /// <param name="withDetails">
     /// Whether to include the turn and the previous site, for storage and for other sites.
     /// </param>

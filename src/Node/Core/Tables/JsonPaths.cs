@@ -10,17 +10,14 @@ internal static class JsonPaths
     /// <summary>Longer member names are truncated, because a name can be as long as the whole document.</summary>
     private const int MaxNameLength = 100;
 
-    /// <summary>The path of an object's member.</summary>
     public static string Member(string path, string name)
     {
         name = name.Length > MaxNameLength ? name[..MaxNameLength] + "…" : name;
         return path.Length == 0 ? name : $"{path}.{name}";
     }
 
-    /// <summary>The path of an array's item.</summary>
     public static string Item(string path, int at) => string.Create(CultureInfo.InvariantCulture, $"{path}[{at}]");
 
-    /// <summary>Appends a relative path to another path.</summary>
     public static string Join(string outer, string inner)
     {
         if (outer.Length == 0)

@@ -21,7 +21,6 @@ internal static class JsonText
     [ThreadStatic]
     private static (ArrayBufferWriter<byte>? Text, Utf8JsonWriter? Json) _spare;
 
-    /// <summary>The writer options for that form.</summary>
     public static JsonWriterOptions Options { get; } =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 

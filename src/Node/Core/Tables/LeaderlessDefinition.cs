@@ -20,7 +20,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// </remarks>
 internal static class LeaderlessDefinition
 {
-    /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
     public static ValidationError? Read(JsonElement json, out LeaderlessSettings? settings)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
@@ -37,7 +36,6 @@ internal static class LeaderlessDefinition
         return reader.Fault;
     }
 
-    /// <summary>Reads what a caller sent as <c>conflicts</c>.</summary>
     public static ValidationError? Read(JsonElement json, out ConflictRule? rule)
     {
         rule = null;
@@ -143,7 +141,6 @@ internal static class LeaderlessDefinition
     /// Writes <c>leaderless</c> and <c>conflicts</c>. A table with a leader gets only the latter, and only if it is
     /// shared or has the rule merge.
     /// </summary>
-    /// <param name="json">The output.</param>
     /// <param name="numbersOnly">
     /// Whether "all" is written as -1. The client of release 0.2.0 reads only numbers here, and would fail to list any
     /// table if one had the word.

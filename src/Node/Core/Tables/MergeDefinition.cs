@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class MergeDefinition
 {
-    /// <summary>Reads what a caller sent as a column's <c>merge</c>.</summary>
     public static ValidationError? Read(JsonElement json, out ColumnRule rule)
     {
         rule = ColumnRule.Newest;
@@ -99,7 +98,6 @@ internal static class MergeDefinition
                 : table.Columns.Where(static column => column.Merge == ColumnRule.Sum);
     }
 
-    /// <summary>Whether any column has the merge rule sum.</summary>
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
 
     /// <summary>The merge rules of the columns that do not use the default, newest.</summary>

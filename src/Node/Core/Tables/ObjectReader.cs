@@ -31,7 +31,6 @@ internal sealed class ObjectReader
     private int _faultPosition;
 
     /// <summary>Starts reading an object, which was already checked to be strict JSON.</summary>
-    /// <param name="json">The object.</param>
     /// <param name="inTextOrder">
     /// Whether to report the error that comes first in the text, instead of the first one found. A misspelled member is
     /// then reported before the missing member that it was meant to be.
@@ -123,7 +122,6 @@ internal sealed class ObjectReader
         return items.ToImmutable();
     }
 
-    /// <summary>The parser for a string.</summary>
     public static ValidationError? ParseText(JsonElement json, out string text)
     {
         var isText = json.ValueKind == JsonValueKind.String;

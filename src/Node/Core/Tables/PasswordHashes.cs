@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class PasswordHashes
 {
-    /// <summary>A token's row without the hash of its password.</summary>
     public static ReadOnlyMemory<byte> Remove(ReadOnlyMemory<byte> row)
     {
         // The row was read without its value.

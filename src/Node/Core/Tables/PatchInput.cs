@@ -12,7 +12,6 @@ internal static class PatchInput
 {
     /// <summary>Reads a patch.</summary>
     /// <param name="json">The caller's patch, which is already known to be strict JSON.</param>
-    /// <param name="patch">The patch to propose.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
     public static ValidationError? Read(TableDefinition definition, JsonElement json, out byte[] patch)
     {

@@ -6,11 +6,9 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>The facts about the cluster that a table's replica counts are validated against.</summary>
-/// <param name="Voters">How many voters it has.</param>
 /// <param name="Members">
 /// How many of its members can be given partitions: those whose weight, their share of the partitions, is above 0.
 /// </param>
-/// <param name="SupportsPlacement">Whether every member's version supports placed tables.</param>
 /// <param name="HasIdsLeft">Whether its revision is low enough to be the id of a placed table.</param>
 internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement, bool HasIdsLeft = true);
 
@@ -21,14 +19,12 @@ internal readonly record struct ClusterSize(int Voters, int Members, bool Suppor
 /// </summary>
 internal static class PlacedDefinition
 {
-    /// <summary>The greatest <c>n</c>.</summary>
     public const int MaxReplicas = 15;
 
     private const int DefaultPartitions = 256;
     private const string RecreateAdvice =
         "make a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
 
-    /// <summary>Reads <c>n</c>.</summary>
     public static ValidationError? ReadReplicaCount(JsonElement json, out int? n)
     {
         n = json.ValueKind switch
@@ -43,7 +39,6 @@ internal static class PlacedDefinition
             : null;
     }
 
-    /// <summary>Reads <c>partitions</c>.</summary>
     public static ValidationError? ReadPartitions(JsonElement json, out int partitions)
     {
         partitions = WholeNumber.IntOf(json) ?? 0;

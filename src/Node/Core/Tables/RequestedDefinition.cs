@@ -83,7 +83,6 @@ internal sealed record RequestedDefinition(
     /// <summary>Reads the body of a request.</summary>
     /// <param name="json">The body, which is strict JSON already.</param>
     /// <param name="stored">The table's current definition; null for a new table.</param>
-    /// <param name="requested">What was read.</param>
     /// <param name="reader">A reader of the body that has taken further members; null for none.</param>
     /// <returns>The validation error; null if there is none.</returns>
     public static ValidationError? Read(

@@ -39,7 +39,6 @@ internal sealed class RowFilter
     }
 
     /// <summary>Whether a row passes. A missing member counts as null.</summary>
-    /// <param name="row">The row's JSON object, as it is stored or as readers see it.</param>
     public bool Accepts(ReadOnlySpan<byte> row)
     {
         foreach (var filter in _filters)

@@ -12,8 +12,6 @@ internal static class RowInput
 {
     /// <summary>Reads a row.</summary>
     /// <param name="json">The caller's row, which is already known to be strict JSON.</param>
-    /// <param name="defaults">The source of generated defaults.</param>
-    /// <param name="row">The row to store.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
     public static ValidationError? Read(
         TableDefinition definition,
@@ -80,13 +78,11 @@ internal static class RowInput
             json.WriteEndObject();
         });
 
-    /// <summary>Checks that a row or a patch is a JSON object.</summary>
     public static ValidationError? CheckObject(in JsonElement json) =>
         json.ValueKind == JsonValueKind.Object
             ? null
             : new ValidationError("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
 
-    /// <summary>Checks that a value is valid for a column.</summary>
     public static ValidationError? Check(Column column, in JsonElement value)
     {
         if (value.ValueKind == JsonValueKind.Null)

@@ -22,7 +22,6 @@ internal sealed class RowShape(TableDefinition definition)
     public long MaxAddedBytes => definition.MaxAddedBytes;
 
     /// <summary>Returns the row as readers see it.</summary>
-    /// <param name="row">The stored row.</param>
     /// <returns>
     /// The same bytes if nothing has to change: the row was written under the current definition, or the table is
     /// free, which means that it defines no columns and accepts any JSON object.

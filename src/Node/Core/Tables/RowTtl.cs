@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class RowTtl
 {
-    /// <summary>The expected form, for error messages.</summary>
     public const string Form = "a time from 100ms to 365d, as 30m, or never";
 
     /// <summary>The TTL in milliseconds; 0 for no expiry, and null for invalid text.</summary>

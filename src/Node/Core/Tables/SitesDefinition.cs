@@ -43,7 +43,6 @@ internal static class SitesDefinition
 {
     public const int MaxSites = 8;
 
-    /// <summary>Reads what a caller sent as <c>sites</c>.</summary>
     public static ValidationError? Read(JsonElement json, out ImmutableArray<string> sites)
     {
         sites = [];
@@ -120,7 +119,6 @@ internal static class SitesDefinition
             }
             : Unshared(definition);
 
-    /// <summary>The definition of a table that is no longer shared.</summary>
     public static TableDefinition Unshared(TableDefinition definition) =>
         definition with
         {
@@ -197,7 +195,6 @@ internal static class SitesDefinition
         }
     }
 
-    /// <summary>Reads the member <c>sharing</c>, which only a stored definition has.</summary>
     public static TableSharing StoredSharing(JsonElement definition) =>
         definition.TryGetProperty("sharing", out var sharing)
             ? new TableSharing(
@@ -225,7 +222,6 @@ internal static class SitesDefinition
             }
             : null;
 
-    /// <summary>Reads the member <c>sites</c> of a stored definition.</summary>
     public static ImmutableArray<string> Stored(JsonElement definition) =>
         definition.TryGetProperty("sites", out var sites)
             ? [.. sites.EnumerateArray().Select(static site => site.GetString()!)]

@@ -21,7 +21,6 @@ internal static class StoredDefinition
     public const string Former = "formerColumns";
     public const string Ensured = "ensured";
 
-    /// <summary>Reads a stored definition.</summary>
     public static TableDefinition Read(ReadOnlyMemory<byte> stored)
     {
         using var document = JsonDocument.Parse(stored, StrictJson.Options);

@@ -26,7 +26,6 @@ internal static class StrictJson
     /// </summary>
     public const int MaxNumberLength = 2002;
 
-    /// <summary>The maximum absolute value of an exponent.</summary>
     public const int LargestExponent = 400;
 
     /// <summary>
@@ -45,7 +44,6 @@ internal static class StrictJson
     public static JsonDocumentOptions Options { get; } = new() { MaxDepth = ParserDepth };
 
     /// <summary>Returns the first validation error.</summary>
-    /// <param name="json">The text.</param>
     /// <returns>Null when there is none.</returns>
     public static ValidationError? Check(ReadOnlySpan<byte> json) => Check(json, _maxTokens);
 

@@ -40,7 +40,6 @@ internal sealed record LeaderlessSettings(int? W = null, int? R = null, bool Slo
 /// <param name="Columns">
 /// The columns, in the order rows show them; default for a table whose rows are any JSON objects.
 /// </param>
-/// <param name="Key">Who chooses the keys.</param>
 internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey Key)
 {
     /// <summary>The maximum number of rows; null for no limit.</summary>
@@ -82,7 +81,6 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>Whether it was ensured in this cluster, so that no whole definition narrows it by accident.</summary>
     public bool IsEnsured { get; init; }
 
-    /// <summary>The maximum number of columns.</summary>
     public const int MaxColumns = 1000;
 
     private readonly FrozenDictionary<string, int> _indexes = IndexesOf(Columns);
@@ -152,7 +150,6 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public bool MayHaveOnly(string column) =>
         Columns.All(other => other.Name == column || (other.Nullable && other.ValueInOlderRows is null));
 
-    /// <summary>The error for a column that does not exist.</summary>
     public ValidationError UnknownColumn(string column) =>
         new(
             JsonPaths.Member("", column),

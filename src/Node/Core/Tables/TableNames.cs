@@ -2,16 +2,13 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Node.Core.Tables;
 
-/// <summary>The rules for table names.</summary>
 internal static partial class TableNames
 {
     /// <summary>The built-in table of opaque values.</summary>
     public const string KeyValue = "kv";
 
-    /// <summary>The expected form of a name, for error messages.</summary>
     public const string Form = "a letter or '_', then at most 127 letters, digits, '_', '.' or '-'";
 
-    /// <summary>Whether callers may give a table this name.</summary>
     public static bool IsValid(string name) => NamePattern().IsMatch(name);
 
     /// <summary>Whether a table's rows are JSON objects, not bytes of any kind.</summary>

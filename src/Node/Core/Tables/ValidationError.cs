@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// The path of the invalid value: <c>age</c>, <c>address.street</c>, <c>tags[3]</c>; empty for the whole document.
 /// </param>
 /// <param name="Detail">What is wrong, in words that follow the path.</param>
-/// <param name="Kind">The kind of error.</param>
 internal sealed record ValidationError(
     string Path,
     string Detail,
@@ -13,11 +12,9 @@ internal sealed record ValidationError(
 )
 {
     /// <summary>The same error, with its path prefixed by that of the enclosing value.</summary>
-    /// <param name="outerPath">The path of the enclosing value.</param>
     public ValidationError In(string outerPath) => this with { Path = JsonPaths.Join(outerPath, Path) };
 }
 
-/// <summary>The kinds of validation errors.</summary>
 internal enum ValidationErrorKind
 {
     /// <summary>The value is invalid, or not allowed at this path.</summary>

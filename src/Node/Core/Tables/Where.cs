@@ -18,11 +18,9 @@ namespace RaftCluster.Node.Core.Tables;
 /// address.city:eq:Rome   dots lead into objects
 /// </code>
 /// </summary>
-/// <param name="Comparison">How its value is compared.</param>
 /// <param name="Text">The operand, as the caller wrote it.</param>
 internal sealed record Where(string Column, Comparison Comparison, string Text)
 {
-    /// <summary>The expected form of a filter, for error messages.</summary>
     public const string Form = "column:op:value, op being one of eq, ne, lt, le, gt, ge";
 
     public static readonly string[] Operators = ["eq", "ne", "lt", "le", "gt", "ge"];
@@ -38,7 +36,6 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             : null;
     }
 
-    /// <summary>Reads the name of a comparison.</summary>
     public static bool TryParse(string? name, out Comparison comparison)
     {
         var at = Array.IndexOf(Operators, name);
