@@ -19,9 +19,6 @@ namespace RaftCluster.Node.Features.Etcd;
 /// request, the leader's response is in <see cref="LeaderStatus"/>.
 /// 3. The handler builds etcd's response, and charges the rows in it to <see cref="Budget"/>.
 /// </remarks>
-/// <param name="http">The underlying HTTP request.</param>
-/// <param name="deadline">How long it may take.</param>
-/// <param name="aborted">Cancelled when the client is gone.</param>
 internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationToken aborted) : RequestContext
 {
     private static readonly CallerOptions _direct = new();
@@ -29,7 +26,6 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
 
     private ResponseMeter? _budget;
 
-    /// <summary>The underlying HTTP request.</summary>
     public Http.Call Http => http;
 
     public override NodeServices Node => http.Api;
@@ -53,7 +49,6 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>
     protected override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
 
-    /// <summary>How long it may take.</summary>
     public Deadline Deadline => deadline;
 
     /// <summary>
@@ -98,12 +93,10 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         init => _budget = value;
     }
 
-    /// <summary>Whether its budget holds memory for its response.</summary>
     public bool HasReservedResponse => _budget?.HasReservation == true;
 
     protected override TimeSpan Wait => deadline.Remaining;
 
-    /// <summary>Sets the method and the message to use if the request must be forwarded to the leader.</summary>
     public EtcdCall ForwardAs(LeaderMethod method, IMessage request)
     {
         Method = method;
@@ -112,8 +105,6 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     }
 
     /// <summary>Runs an internal request on the client's behalf, with its own timeout and budget.</summary>
-    /// <param name="act">Runs the request.</param>
-    /// <param name="outlivesClient">Whether it continues after the client has gone.</param>
     public async ValueTask<Reply> StepAsync(Func<EtcdCall, ValueTask<Reply>> act, bool outlivesClient = false)
     {
         using var stepDeadline = Deadline.Start(Node.Options.EtcdWait, Node);

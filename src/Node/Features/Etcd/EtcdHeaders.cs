@@ -9,9 +9,6 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>
 /// Creates the header of each etcd response, with the cluster's id, this member's id, the revision and the Raft term.
 /// </summary>
-/// <param name="node">This node's name.</param>
-/// <param name="history">Provides the cluster's id.</param>
-/// <param name="consensus">Provides the term.</param>
 internal sealed class EtcdHeaders(string node, History history, IClusterStatus consensus)
 {
     private readonly ulong _member = IdOf(node);
@@ -23,7 +20,6 @@ internal sealed class EtcdHeaders(string node, History history, IClusterStatus c
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node)) is var id and > 0 ? id : 1;
 
     /// <summary>The header of a response.</summary>
-    /// <param name="revision">The revision that the request read or wrote.</param>
     public ResponseHeader At(long revision) =>
         new()
         {

@@ -6,7 +6,6 @@ internal static class EtcdLimits
     /// <summary>The maximum bytes of one fragment of a watch's events (1.5 MiB), unless one event is longer.</summary>
     public const int MaxFragmentLength = 3 << 19;
 
-    /// <summary>The maximum number of watches on a stream.</summary>
     public const int MaxWatches = 100_000;
 
     /// <summary>

@@ -54,7 +54,6 @@ internal sealed class EtcdMethods
         Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     }
 
-    /// <summary>The methods by gRPC path, <c>/package.Service/Method</c>.</summary>
     public FrozenDictionary<string, EtcdMethod> Grpc { get; }
 
     /// <summary>The methods by gateway path, without the prefix <c>/v3/</c>.</summary>
@@ -280,7 +279,6 @@ internal sealed class EtcdMethods
         );
     }
 
-    /// <summary>Assigns audit actions to the administrative methods, so that the audit log records them.</summary>
     private void AssignAuditActions()
     {
         foreach (
@@ -334,7 +332,6 @@ internal sealed class EtcdMethods
                     : handler(call.ForwardAs(method, request), request)
         );
 
-    /// <summary>Adds a method that only the leader handles.</summary>
     private void AddForLeader<T, TResponse>(
         string grpc,
         string json,

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Features.Etcd;
 /// </param>
 internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
 {
-    /// <summary>Opens a view of this node's current rows.</summary>
     public IRowReader Read() => api.Session.Read();
 
     /// <summary>Waits until this node has applied every write that was acknowledged before the request.</summary>

@@ -40,7 +40,6 @@ internal static class EtcdRejections
             _ => null,
         };
 
-    /// <summary>The status for a problem.</summary>
     public static EtcdStatus Of(Problem problem) =>
         problem.Code switch
         {

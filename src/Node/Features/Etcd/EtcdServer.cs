@@ -40,11 +40,9 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private readonly Probes _probes = new(api);
     private readonly EtcdUsageMarker _usageMarker = new(api);
 
-    /// <summary>Whether a request belongs to etcd's API.</summary>
     public static bool Matches(HttpRequest request, string path) =>
         GrpcStream.Matches(request) || JsonMethodOf(path) is not null || Probes.Matches(request, path);
 
-    /// <summary>Handles a request of an etcd client.</summary>
     public ValueTask RespondAsync(Call call, string path)
     {
         if (GrpcStream.Matches(call.Request))
@@ -363,7 +361,6 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
     }
 
-    /// <summary>Runs a method once.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<Reply> RunAsync(
         EtcdCall call,

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Etcd;
 
 /// <summary>Describes an etcd method that a follower can forward to the leader.</summary>
 /// <param name="Name">Its service and its name, such as <c>KV/Put</c>.</param>
-/// <param name="ResponseParser">Parses the leader's response.</param>
 /// <param name="IsRepeatable">Whether it may be retried when its outcome is unknown.</param>
 internal sealed record LeaderMethod(string Name, MessageParser ResponseParser, bool IsRepeatable = false);
 

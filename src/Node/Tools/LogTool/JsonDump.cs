@@ -25,7 +25,6 @@ internal sealed class JsonDump : IDump, IDisposable
     }
 
     /// <summary>Prints one finding in the log as a line.</summary>
-    /// <param name="step">The finding, with its index and the entries that it replaced.</param>
     /// <param name="malformed">Why a command entry can't be decoded; null when it can.</param>
     public void Print(LogStep step, string? malformed)
     {

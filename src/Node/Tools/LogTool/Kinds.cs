@@ -2,7 +2,6 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary>The display names of the kinds of log entries.</summary>
 internal static class Kinds
 {
     public static string Name(LogEntryKind kind) =>

@@ -3,21 +3,15 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Tools.LogTool;
 
 /// <summary>The entries that a record replaced.</summary>
-/// <param name="First">The first index.</param>
-/// <param name="Last">The last index.</param>
-/// <param name="FirstTerm">The term that the entry at <paramref name="First"/> had.</param>
-/// <param name="LastTerm">The term that the entry at <paramref name="Last"/> had.</param>
 internal readonly record struct Replaced(long First, long Last, long FirstTerm, long LastTerm)
 {
     public long Count => Last - First + 1;
 }
 
 /// <summary>A finding, with the context that the earlier records give it.</summary>
-/// <param name="Finding">What was found.</param>
 /// <param name="Index">
 /// A record's index, or the first one that damage makes doubtful; null for what concerns no entry.
 /// </param>
-/// <param name="Replaces">The entries that the record replaced.</param>
 internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replaces = null);
 
 /// <summary>
@@ -44,7 +38,6 @@ internal sealed class LogChecker
     /// <summary>The last index; 0 when it is empty.</summary>
     public long LastIndex => _terms?.Last ?? 0;
 
-    /// <summary>The term of the last entry.</summary>
     public long LastTerm => _terms?.LastTerm ?? 0;
 
     /// <summary>The term of the first entry; null when it is not known any more, as after damage.</summary>

@@ -10,13 +10,10 @@ internal static class LogCommand
 {
     private const int BufferBytes = 1 << 16;
 
-    /// <summary>The number of records between checks whether the output has been closed.</summary>
     private const int RecordsPerClosedCheck = 256;
 
     /// <summary>Runs the command.</summary>
-    /// <param name="words">The arguments after <c>log</c>.</param>
     /// <param name="isClosed">Returns whether the reader of the output has closed it.</param>
-    /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static int Run(ReadOnlySpan<string> words, Stream output, TextWriter error, Func<bool> isClosed)
     {
         using var buffered = new BufferedStream(output, BufferBytes);

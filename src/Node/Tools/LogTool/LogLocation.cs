@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Tools.LogTool;
 internal sealed record LogLocation(string Folder, string? LockHolder)
 {
     /// <summary>Finds the log of a node's data folder, or of the log folder in it.</summary>
-    /// <param name="path">The folder.</param>
-    /// <param name="error">Why no log was found.</param>
     public static LogLocation? Find(string path, out string? error)
     {
         error = null;

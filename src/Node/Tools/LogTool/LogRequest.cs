@@ -2,25 +2,18 @@ using System.Globalization;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary>What is to be done with a log.</summary>
 internal enum LogVerb
 {
     /// <summary>Show its records.</summary>
     Dump,
 
-    /// <summary>Check all of it.</summary>
     Verify,
 }
 
 /// <summary>The parsed arguments of <c>raftcluster-node log</c>.</summary>
-/// <param name="Verb">What is to be done.</param>
 /// <param name="Folder">A node's data folder, or the log's folder in it.</param>
-/// <param name="Json">Whether to print JSON, one object for each line.</param>
-/// <param name="From">The first index that is shown.</param>
-/// <param name="To">The last index that is shown.</param>
 internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long From, long To)
 {
-    /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
         raftcluster-node log: reads a node's log as it is on disk, and changes nothing
 
@@ -39,7 +32,6 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
     public bool IsPartial => From > 1 || To < long.MaxValue;
 
     /// <summary>Parses the arguments after <c>log</c>.</summary>
-    /// <param name="words">The arguments.</param>
     /// <param name="error">The usage error; null if there is none, or help was requested.</param>
     /// <returns>Null after a usage error, or if help was requested.</returns>
     public static LogRequest? Read(ReadOnlySpan<string> words, out string? error)

@@ -2,7 +2,6 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary>Prints a log as a table for people.</summary>
 internal sealed class TextDump(TextWriter writer) : IDump
 {
     private bool _hasPrintedHeadings;

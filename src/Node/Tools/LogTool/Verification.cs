@@ -35,10 +35,8 @@ internal sealed class Verification
         _checker = checker;
     }
 
-    /// <summary>Whether nothing is damaged.</summary>
     public bool IsSound => _damage.Count == 0;
 
-    /// <summary>The index and term of the log's last entry.</summary>
     public (long Index, long Term) Last => (_checker.LastIndex, _checker.LastTerm);
 
     /// <summary>The term in the vote file; null if the file is missing or unreadable.</summary>
@@ -114,7 +112,6 @@ internal sealed class Verification
         writer.WriteLine(IsSound ? "sound" : $"damaged in {_damage.Count} {(_damage.Count == 1 ? "place" : "places")}");
     }
 
-    /// <summary>Prints the result as one JSON object on one line.</summary>
     public void WriteJson(Stream output)
     {
         var (hasFirst, hasLast) = (_checker.FirstIndex != 0, _checker.LastIndex != 0);

@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal static partial class BackupCommand
 {
-    /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
         raftcluster-node backup: checks backups and restores them, without a running node
 
@@ -51,9 +50,6 @@ internal static partial class BackupCommand
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(5);
     private static readonly string[] _targetOptions = ["--to-revision", "--to-time"];
 
-    /// <summary>Runs the command.</summary>
-    /// <param name="words">The arguments after <c>backup</c>.</param>
-    /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var verb = words.Length == 0 ? "" : words[0];

@@ -188,7 +188,6 @@ internal sealed class BackupLocation : IDisposable
     /// <summary>Reads the first backup of each range, to learn the time at which that range really begins.</summary>
     public ArchivedHistory WithExactTimes(ArchivedHistory history) => new(history.Name, history.Files, EarliestTimeOf);
 
-    /// <summary>The way to read a listed file.</summary>
     public BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
 
     public void Dispose() => _store?.Dispose();

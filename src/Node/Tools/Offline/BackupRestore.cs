@@ -22,9 +22,6 @@ namespace RaftCluster.Node.Tools.Offline;
 /// the next epoch, which counts restores, so that the old cluster's session tokens and cursors are rejected.
 /// </summary>
 /// <param name="Data">The folder, which must be empty or not exist.</param>
-/// <param name="Node">The node's id.</param>
-/// <param name="Http">The address of the node's HTTP API.</param>
-/// <param name="Peer">The address at which the node listens for other nodes.</param>
 /// <param name="Cluster">The cluster's name; null for that of the backup.</param>
 internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster)
 {
@@ -50,8 +47,6 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     public bool ReplacesSite { get; init; }
 
     /// <summary>Runs the restore.</summary>
-    /// <param name="chain">The backups.</param>
-    /// <returns>The result, or why the restore failed.</returns>
     /// <exception cref="BackupException">A backup is damaged; the partial restore was removed.</exception>
     /// <exception cref="StorageException">The disk failed; the partial restore was removed.</exception>
     /// <exception cref="IOException">The disk failed; the partial restore was removed.</exception>
@@ -263,18 +258,14 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
 }
 
 /// <summary>The result of a restore.</summary>
-/// <param name="Position">The position of the backups' rows.</param>
-/// <param name="Identity">The identity of the new node.</param>
 /// <param name="RaisedTo">The revision at which the new cluster continues; null if it was not raised.</param>
 internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity, long? RaisedTo)
 {
     /// <summary>The site that was backed up; null if the cluster had no links.</summary>
     public RestoredSite? Site { get; init; }
 
-    /// <summary>How many subscriptions the new cluster has.</summary>
     public long Subscriptions { get; init; }
 
-    /// <summary>The tables without a leader.</summary>
     public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];
 
     /// <summary>The placed tables whose rows were left out.</summary>

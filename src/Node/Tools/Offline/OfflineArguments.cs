@@ -18,21 +18,17 @@ internal sealed class OfflineArguments
     /// <summary>The positional arguments, in order.</summary>
     public List<string> Positional { get; } = [];
 
-    /// <summary>Whether help was requested.</summary>
     public bool Help { get; private set; }
 
     /// <summary>An option's value; null if it was not given.</summary>
     public string? this[string option] => All(option).FirstOrDefault();
 
-    /// <summary>All values of an option that may be repeated.</summary>
     public IEnumerable<string> All(string option) =>
         _options.Where(each => each.Name == option).Select(each => each.Value);
 
-    /// <summary>Whether a switch was given.</summary>
     public bool Has(string name) => _switches.Contains(name);
 
     /// <summary>Parses arguments.</summary>
-    /// <param name="words">The arguments.</param>
     /// <param name="options">The options that take a value.</param>
     /// <param name="switches">Those that take none.</param>
     /// <param name="error">The usage error; null if there is none.</param>

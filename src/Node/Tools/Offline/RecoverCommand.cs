@@ -15,7 +15,6 @@ internal static class RecoverCommand
 
     private const string Accept = "--i-accept-data-loss";
 
-    /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
         raftcluster-node recover: turns a surviving data folder into a one-member cluster, when a majority is lost for good
 
@@ -33,9 +32,6 @@ internal static class RecoverCommand
         Exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full.
         """;
 
-    /// <summary>Runs the command.</summary>
-    /// <param name="words">The arguments after <c>recover</c>.</param>
-    /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var arguments = OfflineArguments.Read(

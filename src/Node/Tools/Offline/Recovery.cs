@@ -56,13 +56,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// <summary>That site; null before the recovery, and if the cluster had no links.</summary>
     public RestoredSite? Site { get; private set; }
 
-    /// <summary>The indexes of the entries to leave out.</summary>
     public required IReadOnlySet<long> Skips { get; init; }
 
     /// <summary>The result of <see cref="Rehearse"/>; null unless that has succeeded.</summary>
     public RecoveryTrial? Trial { get; private set; }
 
-    /// <summary>All folders that were named.</summary>
     public ImmutableArray<SurvivingFolder> Folders => folders;
 
     /// <summary>The usable folder with the newest log; null if none is usable.</summary>
@@ -176,8 +174,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         );
 
     /// <summary>Runs the recovery, after <see cref="Rehearse"/> has succeeded.</summary>
-    /// <param name="now">The current time.</param>
-    /// <param name="identity">The folder's new identity.</param>
     /// <returns>Why it failed; null on success.</returns>
     /// <exception cref="IOException">The disk failed. Running the command again continues the recovery.</exception>
     public StartFault? Run(DateTimeOffset now, out NodeIdentity? identity)

@@ -7,8 +7,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>Prints what <c>raftcluster-node backup restore</c> has done, and what the operator must do next.</summary>
-/// <param name="restore">What was requested.</param>
-/// <param name="chain">The backups that were read.</param>
 /// <param name="restored">
 /// The result. Its <c>RaisedTo</c> is the revision at which the new cluster continues, if that was raised above all
 /// revisions of the old cluster, as etcd's clients need it. Otherwise it is null.
@@ -54,7 +52,6 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         }
     }
 
-    /// <summary>Prints the result as one line of JSON.</summary>
     public void PrintJson(TextWriter output)
     {
         var (position, identity, raisedTo) = restored;

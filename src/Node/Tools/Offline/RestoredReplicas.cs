@@ -35,7 +35,6 @@ internal static class RestoredReplicas
     /// <summary>
     /// Collects the rows of all such tables in the file <see cref="ReplicasFile.Name"/>, and syncs it.
     /// </summary>
-    /// <param name="chain">The backups.</param>
     /// <param name="folder">The folder in which <see cref="BackupChain.Assemble"/> assembled them.</param>
     /// <param name="revision">The revision at which that stopped.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)

@@ -74,13 +74,11 @@ internal static class RevisionRaise
         return given.Length > 1 ? $"{given[0]} and {given[1]} exclude each other" : null;
     }
 
-    /// <summary>The message that reports a raised revision.</summary>
     public static string Describe(long raisedTo) =>
         FormattableString.Invariant(
             $"the revision is raised to {raisedTo}, and older history is dropped: etcd's clients read everything again"
         );
 
-    /// <summary>The message that reports skipped revisions.</summary>
     public static string DescribeSkip(long skippedTo) =>
         FormattableString.Invariant(
             $"the revision continues at {skippedTo}, and the history stays: no lost ETag matches"
@@ -108,9 +106,6 @@ internal static class RevisionRaise
 
     /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
     /// <param name="log">The node's log, all of which is treated as committed.</param>
-    /// <param name="raises">Whether to raise.</param>
-    /// <param name="stateVersion">The cluster's state version.</param>
-    /// <param name="now">The time.</param>
     /// <returns>The new revision; null when it is not raised.</returns>
     public static async Task<long?> RunAsync(
         RowStore rows,
@@ -137,10 +132,7 @@ internal static class RevisionRaise
     /// <summary>Raises the revision of rows that have no log yet, or shifts their ids.</summary>
     /// <param name="folder">The rows.</param>
     /// <param name="hasEtcdClients">Whether etcd's clients have used the cluster. The new one remembers that.</param>
-    /// <param name="raises">Whether to raise.</param>
-    /// <param name="now">The time.</param>
     /// <param name="stateVersion">The cluster's state version, from the backup's header.</param>
-    /// <returns>The applied position afterwards.</returns>
     public static AppliedPosition Run(
         string folder,
         bool hasEtcdClients,
@@ -164,7 +156,6 @@ internal static class RevisionRaise
     }
 
     /// <summary>Raises the revision of rows that have no log yet, and keeps their history.</summary>
-    /// <returns>The applied position afterwards.</returns>
     public static AppliedPosition SkipRevisions(string folder, bool hasEtcdClients, DateTimeOffset now)
     {
         long target;

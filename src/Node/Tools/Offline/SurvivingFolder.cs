@@ -31,7 +31,6 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The process that uses it now; null for none.</summary>
     public string? LockHolder { get; init; }
 
-    /// <summary>The term its node was in.</summary>
     public long Term { get; init; }
 
     /// <summary>The last entry that it holds, in its log or in its rows.</summary>
@@ -69,7 +68,6 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The problems that make it unusable; empty if there are none.</summary>
     public ImmutableArray<string> Problems { get; init; } = [];
 
-    /// <summary>Whether a cluster can be recovered from it.</summary>
     public bool IsUsable => Problems.IsEmpty;
 
     public bool IsHalfRecovered => Identity is { } own && File.Exists(DataFolder.UnfinishedRecoveryOf(Path, own.Epoch));

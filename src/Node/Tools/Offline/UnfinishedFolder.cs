@@ -18,7 +18,6 @@ internal sealed class UnfinishedFolder : IDisposable
     private bool _isKept;
 
     /// <summary>Guards a folder.</summary>
-    /// <param name="path">The folder.</param>
     /// <param name="existed">Whether it was there before the command, so that an empty one must stay.</param>
     public UnfinishedFolder(string path, bool existed)
     {

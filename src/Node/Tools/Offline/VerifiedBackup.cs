@@ -34,10 +34,8 @@ internal static class VerifiedBackup
     }
 
     /// <summary>Verifies backups, and prints a description of them.</summary>
-    /// <param name="chain">The backups.</param>
     /// <param name="isQuick">Whether to verify only the checksums.</param>
     /// <param name="scratch">The folder in which to assemble the rows; null for the system's temporary folder.</param>
-    /// <param name="asJson">Whether to print JSON.</param>
     /// <exception cref="BackupException">Something is damaged.</exception>
     /// <exception cref="StorageException">Something is damaged, or the disk failed.</exception>
     public static void Run(BackupChain chain, bool isQuick, string? scratch, bool asJson, TextWriter output)

@@ -23,13 +23,11 @@ internal sealed class DeviceRemoval(string key)
 {
     public const int KeyLength = 64;
 
-    /// <summary>Validates the key of a device.</summary>
     public static Problem? Check(string key) =>
         key.Length == KeyLength && key.All(char.IsAsciiHexDigitLower)
             ? null
             : Problem.Malformed("device", $"device is the SHA-256 of its id, as {KeyLength} hexadecimal digits");
 
-    /// <summary>Turns the outcome of the applied transaction into the request's result.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

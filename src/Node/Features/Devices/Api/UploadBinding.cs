@@ -57,7 +57,6 @@ internal sealed class UploadBinding(
     // The bytes that definitions and generated values have added so far, at most MaxAddedBytes.
     private long _addedBytes;
 
-    /// <summary>The transaction to propose.</summary>
     public Transaction Bind()
     {
         var rejected = ImmutableArray.CreateBuilder<UploadRejection>();

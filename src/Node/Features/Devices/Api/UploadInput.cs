@@ -12,13 +12,11 @@ namespace RaftCluster.Node.Features.Devices;
 internal sealed record UploadRowInput(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
 
 /// <summary>Rows that change atomically, as a device sends them.</summary>
-/// <param name="Id">The device's id for the write.</param>
 /// <param name="Wins">Whether it also overwrites changes that the device has not seen.</param>
 internal sealed record UploadWriteInput(string Id, bool Wins, UploadRowInput[] Rows);
 
 /// <summary>The parsed body of an upload. It is valid only as long as the JSON that it was read from.</summary>
 /// <param name="Sender">The device; null if the upload names none, and so is not recorded.</param>
-/// <param name="Writes">The writes, in order.</param>
 internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writes)
 {
     /// <summary>The maximum number of rows in all writes together, which also limits the number of writes.</summary>

@@ -54,7 +54,6 @@ internal sealed class UploadWrite(UploadInput input) : Write
         return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows, _space).Bind()));
     }
 
-    /// <summary>Builds the response from the outcome of the applied transaction.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Uploaded uploaded] })

@@ -8,7 +8,6 @@ internal static class ForgetDevice
 {
     public const string Root = "/v1/devices/";
 
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var key = call.Target.Path[Root.Length..].ToLowerInvariant();

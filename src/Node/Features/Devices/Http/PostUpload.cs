@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Devices;
 /// <summary><c>POST /v1/uploads</c>: applies the writes that a device made offline.</summary>
 internal static class PostUpload
 {
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if ((call.Query.RejectUnknown() ?? RejectHeaders(call.Options)) is { } error)

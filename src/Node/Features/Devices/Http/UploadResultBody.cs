@@ -38,7 +38,6 @@ internal sealed record RejectedWriteBody(
         );
 }
 
-/// <summary>The JSON serializer context for the response to an upload.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull

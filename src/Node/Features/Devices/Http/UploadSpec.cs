@@ -6,7 +6,6 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Features.Devices;
 
-/// <summary>Describes <c>/v1/uploads</c> and <c>/v1/devices</c>.</summary>
 internal static class UploadSpec
 {
     private static readonly Schema _id = Text.Between(1, UploadInput.MaxIdLength);

@@ -2,7 +2,6 @@ using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Features.Devices;
 
-/// <summary>The metrics of devices.</summary>
 internal static class DeviceSeries
 {
     private static readonly SeriesList _all = [];
@@ -14,6 +13,5 @@ internal static class DeviceSeries
         "outcome"
     );
 
-    /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 }

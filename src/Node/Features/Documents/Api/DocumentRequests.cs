@@ -29,7 +29,6 @@ internal static class DocumentRequests
     /// are <c>name#id</c>.
     /// </summary>
     /// <param name="bytes">The name; null when an escape in it was malformed.</param>
-    /// <param name="name">The document.</param>
     public static Problem? ReadName(string table, byte[]? bytes, out DocumentName name)
     {
         name = new DocumentName(table, Encoding.UTF8.GetString(bytes ?? []));

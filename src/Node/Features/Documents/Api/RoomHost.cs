@@ -83,7 +83,6 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         };
     }
 
-    /// <summary>Reports a failure of the store that has ended a room.</summary>
     public void Fail(StorageException failure)
     {
         LogFailure(node.Log, failure);

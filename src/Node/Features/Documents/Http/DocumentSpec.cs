@@ -4,7 +4,6 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>Describes <c>/v1/documents</c>.</summary>
 internal static class DocumentSpec
 {
     public static EndpointSpec Open() =>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Documents;
 internal static class EditorPacing
 {
     /// <summary>Waits until a received message may be handled, and charges it as a request.</summary>
-    /// <param name="call">The socket's request.</param>
     /// <param name="asksForState">Whether it asks for the document, and so is a read.</param>
     /// <param name="isClosed">Whether the socket has been closed, which ends the wait.</param>
     public static async ValueTask AdmitAsync(Call call, bool asksForState, Func<bool> isClosed)

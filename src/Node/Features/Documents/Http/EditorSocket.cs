@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// </summary>
 internal sealed class EditorSocket : IDisposable
 {
-    /// <summary>The subprotocol that the node chooses.</summary>
     public const string Protocol = "raftcluster";
 
     /// <summary>
@@ -155,7 +154,6 @@ internal sealed class EditorSocket : IDisposable
     /// <summary>
     /// Sends the close code and waits for the editor to close too. If that takes too long, it aborts the connection.
     /// </summary>
-    /// <param name="closing">The close code and reason.</param>
     /// <param name="receiving">The task that reads until the editor has closed.</param>
     public async Task CloseAsync(CloseReason closing, Task receiving)
     {
@@ -183,7 +181,6 @@ internal sealed class EditorSocket : IDisposable
         await receiving;
     }
 
-    /// <summary>Sends the frame that closes a socket.</summary>
     public static Task SendCloseAsync(WebSocket socket, CloseReason closing)
     {
         // Count how many of the reason's characters fit into the frame. The encoded bytes are not used.

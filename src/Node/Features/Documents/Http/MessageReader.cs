@@ -93,7 +93,6 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
         }
     }
 
-    /// <summary>Releases the memory of the last message.</summary>
     public void Dispose() => _memory.Dispose();
 
     /// <summary>

@@ -2,7 +2,6 @@ using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>The metrics of documents.</summary>
 internal static class DocumentSeries
 {
     private static readonly SeriesList _all = [];
@@ -22,6 +21,5 @@ internal static class DocumentSeries
         "Malformed messages from editors, and document rows that were skipped because they are not valid updates."
     );
 
-    /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 }

@@ -32,7 +32,6 @@ internal sealed class ClockSet
 
     public static ClockSet Union(IEnumerable<ClockSet> sets) => new([.. sets.SelectMany(static set => set._ranges)]);
 
-    /// <summary>Whether this set has every clock of another.</summary>
     public bool Covers(ClockSet other)
     {
         foreach (var range in other.Ranges)

@@ -2,7 +2,6 @@ namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>Why an editor's connection ends. y-websocket connects again, unless the code is 4400 to 4499.</summary>
 /// <param name="Code">The WebSocket's close code.</param>
-/// <param name="Reason">The reason, as text.</param>
 internal sealed record CloseReason(int Code, string Reason)
 {
     /// <summary>The standard code "service restart". The editor should reconnect, and send what is missing.</summary>

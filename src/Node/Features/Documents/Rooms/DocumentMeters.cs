@@ -2,7 +2,6 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>The counters of a node's document rooms.</summary>
 internal sealed class DocumentMeters
 {
     /// <summary>How often an editor's complete state has replaced a document's rows.</summary>

@@ -18,9 +18,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// until the editor's complete state is stored instead. That state includes the update, and can be split into several
 /// rows. Any other fold is routine: no queued edit depends on it, so it may be skipped.
 /// </remarks>
-/// <param name="rows">The document's committed rows.</param>
-/// <param name="queue">The messages that wait to be stored.</param>
-/// <param name="foldScheduler">Requests the complete states.</param>
 /// <param name="presence">Knows which Yjs clients belong to which editor.</param>
 /// <param name="tryReserve">
 /// Reserves more bytes for the room; false if they are not available. <c>Strict</c> keeps to the budget, and
@@ -68,7 +65,6 @@ internal sealed class EditIntake(
         Enqueue(message, edit.IsResponse);
     }
 
-    /// <summary>Handles an update that was too long to be read.</summary>
     public void ReceiveTooLongEdit(Editor editor)
     {
         if (editor.MayWrite)

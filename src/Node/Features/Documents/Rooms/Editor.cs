@@ -4,8 +4,6 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>What waits to be sent to an editor: a message, or the response to its sync step 1.</summary>
-/// <param name="Message">The message; null for a response.</param>
-/// <param name="Sync">The response.</param>
 /// <param name="Shared">The memory of a message that several editors get; null if each editor counts it.</param>
 internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = null, SharedMessage? Shared = null)
 {
@@ -33,7 +31,6 @@ internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = n
 /// lacks. An editor's complete state is its whole copy of the document. A save check is a message that the room echoes
 /// once all that the editor sent before is stored.
 /// </remarks>
-/// <param name="mayWrite">Whether its updates are accepted.</param>
 /// <param name="check">Returns why it is no longer authorized, or null.</param>
 /// <param name="memory">Counts what waits to be sent to it; null for no budget.</param>
 internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Reservation? memory = null)
@@ -111,7 +108,6 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// </summary>
     public CloseReason? OverflowReason { get; set; }
 
-    /// <summary>When its complete state was last requested.</summary>
     public TimeSpan StateRequestedAt { get; set; }
 
     /// <summary>
@@ -132,7 +128,6 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>The bytes of presence (such as cursor positions) that it has announced.</summary>
     public int PresenceSize { get; set; }
 
-    /// <summary>For how many Yjs clients it has announced presence.</summary>
     public int PresentClients { get; set; }
 
     public void EndStateRequest() => RowsToFold = 0;

@@ -92,16 +92,12 @@ internal abstract record EditorMessage
     /// <summary>An update. As sync step 2, it is the response to the room's sync step 1.</summary>
     public sealed record Edit(DocumentUpdate Update, bool IsResponse) : EditorMessage;
 
-    /// <summary>A sync step 2 that is too long to be read.</summary>
     public sealed record LongResponse : EditorMessage;
 
-    /// <summary>An update that is too long for a row.</summary>
     public sealed record LongEdit : EditorMessage;
 
-    /// <summary>An awareness (presence) update.</summary>
     public sealed record PresenceUpdate(List<PresenceState> States) : EditorMessage;
 
-    /// <summary>A request for the presence of all editors.</summary>
     public sealed record PresenceQuery : EditorMessage;
 
     /// <summary>

@@ -137,7 +137,6 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
         }
     }
 
-    /// <summary>Stops waiting for the state of an editor that has left.</summary>
     public void OnEditorLeft(Editor editor)
     {
         if (editor.IsStateRequested)

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Documents;
 internal interface IRoomHost
 {
     /// <summary>Why a document can't stay open here; null when it can.</summary>
-    /// <param name="name">The document.</param>
     /// <param name="term">The term in which this node led when the room was opened.</param>
     CloseReason? Check(DocumentName name, long term);
 
@@ -17,6 +16,5 @@ internal interface IRoomHost
     /// <returns>Why it was not committed, or may not have been; null when it was.</returns>
     ValueTask<CloseReason?> WriteAsync(DocumentName name, RoomWrite write);
 
-    /// <summary>Reports a failure of the store that has ended a room.</summary>
     void Fail(StorageException failure);
 }

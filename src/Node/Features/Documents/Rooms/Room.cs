@@ -31,7 +31,6 @@ internal sealed class Room
     private readonly StoredRows _rows = new();
     private readonly Presence _presence = new();
 
-    // Broadcasts messages to the editors.
     private readonly Audience _audience;
 
     // The editors' messages that wait to be stored. _edits decides what is added to it.
@@ -49,7 +48,6 @@ internal sealed class Room
     private TimeSpan _now;
     private TimeSpan _lastHeartbeat;
 
-    /// <param name="meters">The counters.</param>
     /// <param name="foldsEarly">By how many updates it folds early, so that rooms do not all fold together.</param>
     /// <param name="memory">Its budget; null for none.</param>
     public Room(DocumentMeters meters, int foldsEarly = 0, RoomMemory? memory = null)
@@ -98,7 +96,6 @@ internal sealed class Room
         BroadcastPresence(_presence.Leave(editor, _now), except: null);
     }
 
-    /// <summary>Handles one message of an editor.</summary>
     public void Receive(Editor editor, EditorMessage message)
     {
         if (editor.IsClosed)
@@ -239,7 +236,6 @@ internal sealed class Room
     }
 
     /// <summary>Does the periodic work: repairs, timeouts and heartbeats.</summary>
-    /// <param name="now">The time since the room was opened.</param>
     public void Tick(TimeSpan now)
     {
         _now = now;

@@ -73,7 +73,6 @@ internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
         return false;
     }
 
-    /// <summary>Releases the reservation.</summary>
     public void Release() => _state.Dispose();
 
     /// <summary>

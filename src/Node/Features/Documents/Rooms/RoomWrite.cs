@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// a fold (the editor's complete state, which replaces the document's rows), or a save check (a message that is echoed
 /// to the editor once its earlier updates are committed).
 /// </summary>
-/// <param name="From">The editor.</param>
 /// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>
 /// <param name="SaveCheck">The bytes of a save check; null for other messages.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
@@ -38,7 +37,6 @@ internal sealed record PendingMessage(
 /// One transaction of a room (an open Yjs document). It writes at most one new row of updates. As a step of a fold,
 /// which replaces many rows with an editor's complete state, it also removes rows.
 /// </summary>
-/// <param name="isFold">Whether it is a step of a fold.</param>
 internal sealed class RoomWrite(bool isFold = false)
 {
     /// <summary>

@@ -6,9 +6,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>
 /// The documents that are open on this node, which is the leader. Each has one room, which all its editors share.
 /// </summary>
-/// <param name="hub">The node's changes.</param>
-/// <param name="host">What rooms need of the node.</param>
-/// <param name="budgets">The node's memory.</param>
 internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) : IAsyncDisposable
 {
     private readonly Lock _lock = new();
@@ -40,7 +37,6 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
     /// <summary>
     /// Admits an editor to a document's room, until <see cref="Leave"/>. The editor may be closed when this returns.
     /// </summary>
-    /// <param name="name">The document.</param>
     /// <param name="term">The term in which this node leads.</param>
     public async Task<OpenRoom> JoinAsync(DocumentName name, Editor editor, long term)
     {

@@ -6,10 +6,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// clocks that updates insert and remove, which is enough to tell whether one update contains another.
 /// </summary>
 /// <param name="Id">What follows the prefix in its key.</param>
-/// <param name="Revision">The revision that wrote it.</param>
 /// <param name="Size">About how many bytes it has.</param>
-/// <param name="Updates">How many updates it has.</param>
-/// <param name="Outline">The combined outline of its updates.</param>
 internal sealed record StoredRow(string Id, long Revision, int Size, int Updates, UpdateOutline Outline)
 {
     public static StoredRow Of(string id, long revision, List<DocumentUpdate> updates) =>

@@ -79,7 +79,6 @@ internal sealed class UpdateBuilder
     }
 
     /// <summary>Ends the update.</summary>
-    /// <param name="removals">Its removals, from <see cref="Encode"/>.</param>
     /// <param name="step">
     /// Wraps the update in a sync message of Yjs's protocol with this type; null for the update alone.
     /// </param>

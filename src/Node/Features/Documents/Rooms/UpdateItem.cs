@@ -70,7 +70,6 @@ internal static class UpdateItem
     }
 
     /// <summary>Cuts some clocks out of a valid item, as Yjs splits one.</summary>
-    /// <param name="clock">Its first clock.</param>
     /// <param name="part">The clocks to keep: some of the item's, but not all of them.</param>
     public static byte[] Slice(ReadOnlySpan<byte> item, long clock, ClockRange part)
     {

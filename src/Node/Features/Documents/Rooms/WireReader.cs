@@ -22,7 +22,6 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>Whether all bytes were read, and were valid.</summary>
     public readonly bool IsComplete => !IsDamaged && _rest.IsEmpty;
 
-    /// <summary>The bytes that were not read yet.</summary>
     public readonly ReadOnlySpan<byte> Rest => _rest;
 
     /// <summary>Marks the input as damaged unless a condition holds.</summary>
@@ -72,7 +71,6 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     }
 
     /// <summary>Reads a text that must be JSON.</summary>
-    /// <param name="orUndefined">Whether the word <c>undefined</c> is valid too.</param>
     public ReadOnlySpan<byte> Json(bool orUndefined = false)
     {
         var text = Text();

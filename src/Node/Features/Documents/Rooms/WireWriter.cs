@@ -32,7 +32,6 @@ internal sealed class WireWriter
 
     public WireWriter Byte(byte value) => Raw([value]);
 
-    /// <summary>Writes bytes as they are.</summary>
     public WireWriter Raw(ReadOnlySpan<byte> bytes)
     {
         _bytes.Write(bytes);

@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Features.Documents;
 /// state has been stored instead. A rejected editor, in contrast, is closed, and so gets no echo of a save check.
 /// </para>
 /// </remarks>
-/// <param name="requestState">Requests an editor's complete state.</param>
 internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 {
     /// <summary>Several messages share a row up to about this size.</summary>
@@ -22,7 +21,6 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private readonly Queue<PendingMessage> _waiting = new();
 
-    /// <summary>The remaining steps of the running fold.</summary>
     private readonly Queue<RoomWrite> _foldSteps = new();
 
     /// <summary>The editors of which an update was rejected. Their later updates would leave a gap.</summary>
@@ -32,7 +30,6 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     public bool IsEmpty => _waiting.Count == 0 && _foldSteps.Count == 0;
 
-    /// <summary>Whether <see cref="Next"/> would plan a fold.</summary>
     public bool IsFoldNext => _foldSteps.Count == 0 && _waiting.TryPeek(out var next) && next.IsFold;
 
     /// <summary>The bytes of memory for all that is not stored yet.</summary>

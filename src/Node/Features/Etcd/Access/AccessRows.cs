@@ -13,16 +13,12 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <param name="Rejection">Why the change is rejected; null if it is accepted.</param>
 internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Rejection = null)
 {
-    /// <summary>A rejection.</summary>
     public static implicit operator RowEdit(EtcdStatus rejection) => new(null, Rejection: rejection);
 
-    /// <summary>An edit that stores a token.</summary>
     public static RowEdit Of(TokenRow token) => new(token.ToJson(), token.Format);
 }
 
 /// <summary>Reads and edits the system rows that store users and roles, for etcd's Auth service.</summary>
-/// <param name="proposals">Proposes the edits.</param>
-/// <param name="reads">Provides views of the rows.</param>
 internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, EtcdReads reads)
 {
     /// <summary>etcd's name for the role that may do everything.</summary>
@@ -64,11 +60,9 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
     }
 
     /// <summary>Edits a row with compare-and-swap, and retries if the row was changed concurrently.</summary>
-    /// <param name="name">Its key.</param>
     /// <param name="edit">
     /// Computes the edit from the current rows and from the row, which is null if it does not exist.
     /// </param>
-    /// <param name="response">The response for a success.</param>
     public async ValueTask<Reply> EditAsync(
         EtcdCall call,
         string table,

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// The login methods of etcd's <c>Auth</c> service. An etcd user is the name of a token, and the password is either the
 /// token's secret or a password from which that secret is derived. The responses show no rows, so their revision is 0.
 /// </summary>
-/// <param name="reads">Provides views of the rows.</param>
 internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {
     /// <summary>Reports whether clients need to log in.</summary>
@@ -19,7 +18,6 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             )
         );
 
-    /// <summary>Logs a client in.</summary>
     public async ValueTask<Reply> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
         if (api.Authenticator is not { } authenticator)

@@ -20,7 +20,6 @@ internal sealed partial class EtcdAudit(Call http)
 
     /// <summary>Runs an action, and writes an audit line before and after it.</summary>
     /// <param name="method">The method, which must have an audit action.</param>
-    /// <param name="handler">Runs the action.</param>
     public async ValueTask<Reply> RunAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> handler)
     {
         if (http.Api.Audit is not { } audit)
@@ -62,7 +61,6 @@ internal sealed partial class EtcdAudit(Call http)
         return reply;
     }
 
-    /// <summary>Records that a request for an action was rejected.</summary>
     public async ValueTask RecordRejectionAsync(EtcdMethod method, EtcdStatus rejection)
     {
         // Only administrative methods have an action, and only some nodes have an audit log.

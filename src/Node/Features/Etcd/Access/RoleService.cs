@@ -21,7 +21,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// </param>
 internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 {
-    /// <summary>The revision in a response's header. These responses report none.</summary>
     private const long NoRevision = 0;
 
     /// <summary>etcd's range end for "no upper bound": a single zero byte.</summary>
@@ -125,7 +124,6 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             }
         );
 
-    /// <summary>Returns a role's permissions.</summary>
     public ValueTask<Reply> GetAsync(EtcdCall call, AuthRoleGetRequest request) =>
         rows.ReadAsync(
             call,

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// The user methods of etcd's <c>Auth</c> service. A user is a token, which has one built-in role and may be granted
 /// defined roles. The built-in role is the token's <c>Right</c>. A defined role is a row that an administrator created.
 /// </summary>
-/// <param name="rows">Reads and edits the tokens.</param>
 /// <remarks>
 /// The built-in roles of users, in ascending order, are monitor, read, write and admin. The right <c>Site</c> is apart:
 /// another site uses such a token to replicate shared tables. A token's <c>On</c> limits it to some keys, unless it is
@@ -104,7 +103,6 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         );
     }
 
-    /// <summary>Lists the users.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, AuthUserListRequest request) =>
         await rows.ReadAsync(
             call,
@@ -143,7 +141,6 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         );
     }
 
-    /// <summary>Grants a role to a token.</summary>
     public ValueTask<Reply> GrantAsync(EtcdCall call, AuthUserGrantRoleRequest request) =>
         EditAsync(
             call,
@@ -152,7 +149,6 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             new AuthUserGrantRoleResponse { Header = NewHeader() }
         );
 
-    /// <summary>Revokes a role from a token.</summary>
     public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthUserRevokeRoleRequest request) =>
         EditAsync(
             call,

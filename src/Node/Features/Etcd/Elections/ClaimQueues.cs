@@ -33,13 +33,10 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     private readonly Dictionary<ByteString, WaitQueue> _queues = [];
     private long _rowsRead;
 
-    /// <summary>How many rows the range reads have scanned.</summary>
     public long RowsRead => Interlocked.Read(ref _rowsRead);
 
     /// <summary>Registers a waiter. This node must have applied its claim.</summary>
     /// <param name="prefix">What the keys of all claims to the name begin with.</param>
-    /// <param name="key">The waiter's claim.</param>
-    /// <param name="created">The revision that created it.</param>
     public Waiter Join(ByteString prefix, ByteString key, long created)
     {
         lock (_gate)
@@ -215,7 +212,6 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// <summary>A waiter's position in the queue.</summary>
     /// <param name="Predecessor">The key of an older claim; null when there is none.</param>
     /// <param name="Exists">Whether the waiter's own claim still exists.</param>
-    /// <param name="Revision">The revision at which this was true.</param>
     internal readonly record struct QueuePosition(ByteString? Predecessor, bool Exists, long Revision);
 
     /// <summary>One waiter's registration. Disposing it leaves the queue.</summary>
@@ -231,7 +227,6 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         public void Dispose() => queues.Leave(queue);
     }
 
-    /// <summary>A claim's key, and the revision that created it.</summary>
     internal sealed record CachedClaim(long Created, ByteString Key);
 
     /// <summary>The state that the waiters for one name share.</summary>

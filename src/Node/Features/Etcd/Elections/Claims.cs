@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// with the key <c>name/lease</c> (the lease in hexadecimal), and the oldest row holds the name. etcd's Go client
 /// writes the same rows, so its locks and elections work together with these.
 /// </summary>
-/// <param name="transactions">Writes rows.</param>
 /// <param name="leases">Creates leases for clients that supply none.</param>
 /// <param name="renewals">Keeps those leases alive.</param>
 internal sealed class Claims(
@@ -303,7 +302,5 @@ internal sealed class Claims(
 }
 
 /// <summary>A contender's row for the name of a lock or an election.</summary>
-/// <param name="Lease">The lease that the row is attached to.</param>
 /// <param name="Created">The revision that created the row, which orders the claims.</param>
-/// <param name="Header">The header of the response.</param>
 internal sealed record Claim(ByteString Key, long Lease, long Created, ResponseHeader Header);

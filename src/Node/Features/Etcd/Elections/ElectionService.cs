@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="claims">
 /// The claims to an election's name. Each is a row on a candidate's lease, and the oldest one leads.
 /// </param>
-/// <param name="rows">Reads the leader's row.</param>
 internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, RangeService rows)
 {
     /// <summary>
@@ -96,7 +95,6 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         return response is null ? rejection! : Reply.Of(new ResignResponse { Header = response.Header });
     }
 
-    /// <summary>Returns the current leader.</summary>
     public async ValueTask<Reply> LeaderAsync(EtcdCall call, LeaderRequest request)
     {
         var (response, rejection) = await FindAsync(call, request);

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="rows">Removes a claim.</param>
 internal sealed class LockService(Claims claims, KeyValueService rows)
 {
-    /// <summary>Waits for a lock.</summary>
     public async ValueTask<Reply> LockAsync(EtcdCall call, LockRequest request)
     {
         var (claim, rejection) = await claims.AcquireAsync(
@@ -24,7 +23,6 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
         return claim is null ? rejection! : Reply.Of(new LockResponse { Header = claim.Header, Key = claim.Key });
     }
 
-    /// <summary>Releases a lock.</summary>
     public async ValueTask<Reply> UnlockAsync(EtcdCall call, UnlockRequest request)
     {
         // Releasing a real claim is exempt from the caller's rate limit. The request may name any key, though, and

@@ -13,14 +13,10 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so TTL queries go to it.
 /// <see cref="LeaseRenewals"/> serves the renewals.
 /// </summary>
-/// <param name="proposals">Proposes the writes.</param>
-/// <param name="reads">Provides views of the rows.</param>
 internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
 {
-    /// <summary>The method for forwarding a grant to the leader.</summary>
     public static readonly LeaderMethod Grant = new("Lease/LeaseGrant", LeaseGrantResponse.Parser);
 
-    /// <summary>The method for forwarding a revocation to the leader.</summary>
     public static readonly LeaderMethod Revoke = new("Lease/LeaseRevoke", LeaseRevokeResponse.Parser);
 
     private static readonly LeaderMethod _timeToLive = new(
@@ -29,7 +25,6 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         IsRepeatable: true
     );
 
-    /// <summary>Creates a lease.</summary>
     public async ValueTask<Reply> GrantAsync(EtcdCall call, LeaseGrantRequest request)
     {
         if (request.ID < 0)

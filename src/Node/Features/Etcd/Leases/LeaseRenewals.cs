@@ -19,7 +19,6 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// <param name="reads">Waits until this node's rows are current.</param>
 internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdReads reads)
 {
-    /// <summary>The maximum number of renewals in a batch.</summary>
     private const int MaxBatch = 4096;
 
     /// <summary>How many single renewals a stream has in flight at a leader that knows no batches.</summary>

@@ -44,6 +44,5 @@ internal static class EtcdCallSeries
         "Open watches of etcd clients. One stream can carry many watches."
     );
 
-    /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 }

@@ -18,7 +18,6 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
     /// <summary>Records the same measurements under etcd's metric names; null without <c>--etcd-metrics</c>.</summary>
     public EtcdSeriesMeters? EtcdNamed { get; set; }
 
-    /// <summary>How many watches there are.</summary>
     public int Watches => Volatile.Read(ref _watches);
 
     /// <summary>Records that a call has started. Only streams are counted while they are open.</summary>
@@ -89,7 +88,6 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
         // One counter for each of gRPC's status codes, 0 to 16, created at its first use.
         private readonly ICounter?[] _codes = new ICounter?[17];
 
-        /// <summary>How many streams are open.</summary>
         public int Streams;
 
         public string Method => method.Name;

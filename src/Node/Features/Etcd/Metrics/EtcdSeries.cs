@@ -141,7 +141,6 @@ internal static class EtcdSeries
         "Resident memory size in bytes."
     );
 
-    /// <summary>All of them.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 
     private static SeriesDefinition Gauge(string name, string help, params string[] labels) =>

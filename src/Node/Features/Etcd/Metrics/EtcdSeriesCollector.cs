@@ -9,7 +9,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd;
 
-/// <summary>Collects those of the <see cref="EtcdSeries"/> that are read at each scrape.</summary>
 internal sealed class EtcdSeriesCollector(
     NodeOptions options,
     IClusterStatus consensus,

@@ -8,25 +8,19 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>
 /// Records those of the <see cref="EtcdSeries"/> that are measured when an event happens, rather than at a scrape.
 /// </summary>
-/// <param name="writer">The writer for these series.</param>
-/// <param name="idOf">The label of a member.</param>
 internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string> idOf) : IConsensusObserver
 {
     private readonly IHistogram _syncs = writer.Histogram(EtcdSeries.Syncs);
     private readonly IHistogram _commits = writer.Histogram(EtcdSeries.Commits);
     private readonly ConcurrentDictionary<RpcMethod, Meter> _methods = new();
 
-    /// <summary>The log was synced.</summary>
     public void RecordSync(TimeSpan took) => _syncs.Observe(took.TotalSeconds);
 
-    /// <summary>An entry was applied.</summary>
     public void RecordApply(TimeSpan took) => _commits.Observe(took.TotalSeconds);
 
-    /// <summary>A member responded to a heartbeat.</summary>
     public void RecordRoundTrip(string member, TimeSpan took) =>
         writer.Histogram(EtcdSeries.RoundTrips, idOf(member)).Observe(took.TotalSeconds);
 
-    /// <summary>A stream began.</summary>
     public void Begin(RpcMethod method) => MeterOf(method).Started.Inc();
 
     /// <summary>Records the end of a call. A unary call is counted as started now, too.</summary>

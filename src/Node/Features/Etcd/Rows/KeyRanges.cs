@@ -22,10 +22,8 @@ internal static class KeyRanges
     /// <summary>The range of a single key. It ends at the next possible key, which has a zero byte appended.</summary>
     public static KeyRange One(ByteString key) => new(key.Memory, (byte[])[.. key.Span, 0]);
 
-    /// <summary>Whether two ranges have a key in common.</summary>
     public static bool Overlap(KeyRange left, KeyRange right) => BeginsBefore(left, right) && BeginsBefore(right, left);
 
-    /// <summary>Whether a range starts before the end of another.</summary>
     private static bool BeginsBefore(KeyRange range, KeyRange other) =>
         other.End.IsEmpty || range.Start.Span.SequenceCompareTo(other.End.Span) < 0;
 }

@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// of the table <c>kv</c>. With <c>PrevKv</c>, a write returns the rows that it replaces. If they are too large
 /// for its log entry, the write is proposed again without that read, and they are read from history afterwards.
 /// </summary>
-/// <param name="proposals">Proposes the writes.</param>
-/// <param name="reads">Provides views of the rows.</param>
 /// <param name="transactions">Runs the writes whose previous values are too large for a log entry.</param>
 internal sealed class KeyValueService(
     NodeServices api,
@@ -22,10 +20,8 @@ internal sealed class KeyValueService(
     TransactionService transactions
 )
 {
-    /// <summary>The method for forwarding a delete to the leader.</summary>
     public static readonly LeaderMethod Delete = new("KV/DeleteRange", DeleteRangeResponse.Parser);
 
-    /// <summary>Writes a key.</summary>
     public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
     {
         // A caller that is limited to some rows may not use every lease. A lagging node can't tell whose lease it is,
@@ -85,7 +81,6 @@ internal sealed class KeyValueService(
             : ExplainLongKey(rejection, request.Key.Length);
     }
 
-    /// <summary>Removes a key or a range.</summary>
     public async ValueTask<Reply> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
         var error =

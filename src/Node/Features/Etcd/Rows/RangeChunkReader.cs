@@ -39,11 +39,9 @@ internal sealed class RangeChunkReader : IDisposable
             .GetEnumerator();
     }
 
-    /// <summary>Whether the last chunk was read.</summary>
     public bool IsDone { get; private set; }
 
     /// <summary>Reads the next chunk, yielding to other long reads.</summary>
-    /// <param name="chunk">Receives the rows.</param>
     /// <param name="maxBytes">The size in bytes at which the chunk is full.</param>
     /// <param name="call">The request, whose budget counts the rows.</param>
     /// <param name="pace">Tracks how long the read has held its thread.</param>

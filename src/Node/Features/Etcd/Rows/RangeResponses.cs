@@ -42,7 +42,6 @@ internal static class RangeResponses
         return null;
     }
 
-    /// <summary>The revision that a request reads.</summary>
     public static long RevisionOf(IRowReader rows, RangeRequest request) =>
         request.Revision > 0 ? request.Revision : rows.Position.Revision;
 
@@ -204,7 +203,6 @@ internal static class RangeResponses
     public static bool IsInKeyOrder(RangeRequest request) =>
         request.CountOnly || request.SortTarget == RangeRequest.Types.SortTarget.Key;
 
-    /// <summary>Whether the sort order is descending.</summary>
     public static bool IsDescending(RangeRequest request) => request.SortOrder == RangeRequest.Types.SortOrder.Descend;
 
     /// <summary>

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <see cref="Reply"/>. A longer one is written to the connection here, piece by piece, and the reply is then just the
 /// status OK. One that does not fit in memory is read twice (<see cref="MaxBufferedBytes"/>).
 /// </remarks>
-/// <param name="reads">Provides views of the rows.</param>
 internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 {
     /// <summary>
@@ -25,7 +24,6 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         "raftcluster: the response would have more than 2 GiB: request it in pages, or by RangeStream"
     );
 
-    /// <summary>Reads a key or a range.</summary>
     public async ValueTask<Reply> RangeAsync(EtcdCall call, RangeRequest request)
     {
         if (reads.NeedsLeader(request.Serializable))

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <summary>One request in a branch of a transaction.</summary>
 /// <param name="Results">How many log operations it translates to. Each has one result when it is applied.</param>
 /// <param name="Then">The branch of a nested transaction that is taken when its comparisons hold.</param>
-/// <param name="Else">The branch that is taken otherwise.</param>
 internal readonly record struct TransactionStep(
     RequestOp Request,
     int Results,
@@ -85,7 +84,6 @@ internal sealed class TransactionPlan
         && !then._hasOversizedNested
         && !otherwise._hasOversizedNested;
 
-    /// <summary>The conditions of a transaction.</summary>
     public static ImmutableArray<Condition> Conditions(TxnRequest request) =>
         [.. request.Compare.SelectMany(Compares.Conditions)];
 

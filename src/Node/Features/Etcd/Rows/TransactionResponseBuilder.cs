@@ -28,7 +28,6 @@ internal sealed class TransactionResponseBuilder
     private readonly long _revisionAfter;
     private long _headerRevision;
 
-    /// <param name="outcome">What the transaction did.</param>
     /// <param name="historyReads">
     /// Null unless all reads were left out of the entry. It says which of them must see the transaction's writes.
     /// </param>
@@ -45,8 +44,6 @@ internal sealed class TransactionResponseBuilder
     public List<PendingRead>? PendingReads { get; private set; }
 
     /// <summary>The responses of a branch.</summary>
-    /// <param name="plan">The branch.</param>
-    /// <param name="results">What its operations did.</param>
     public List<ResponseOp> Build(TransactionPlan plan, ImmutableArray<OperationResult> results)
     {
         var responses = new List<ResponseOp>(plan.Steps.Count);
@@ -157,7 +154,6 @@ internal sealed class TransactionResponseBuilder
         PendingReads.Add(new PendingRead(range, read => FillResponse(response, read)));
     }
 
-    /// <summary>Puts the rows of a deferred read into its operation's response.</summary>
     private static void FillResponse(ResponseOp response, RangeResponse read)
     {
         if (response.ResponseRange is { } placeholder)

@@ -20,8 +20,6 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// 4. CompleteAsync   The read runs on the history, and fills its part of the response.
 /// </code>
 /// </remarks>
-/// <param name="proposals">Proposes the writes.</param>
-/// <param name="reads">Provides views of the rows.</param>
 internal sealed class TransactionService(
     NodeServices api,
     EtcdHeaders headers,
@@ -29,7 +27,6 @@ internal sealed class TransactionService(
     EtcdReads reads
 )
 {
-    /// <summary>The method for forwarding a transaction to the leader.</summary>
     public static readonly LeaderMethod Method = new("KV/Txn", TxnResponse.Parser);
 
     /// <summary>Runs a transaction that a client has sent as such, if the caller's rate limits allow that.</summary>
@@ -53,7 +50,6 @@ internal sealed class TransactionService(
         return TransactAsync(call, request);
     }
 
-    /// <summary>Validates and runs a transaction.</summary>
     public async ValueTask<Reply> TransactAsync(EtcdCall call, TxnRequest request)
     {
         if (TransactionCheck.Check(request, api.Options) is { } error)
@@ -121,7 +117,6 @@ internal sealed class TransactionService(
     /// Reserves memory for the reads that follow the write, by running them once beforehand. After the write it is too
     /// late to reject the request.
     /// </summary>
-    /// <param name="request">The transaction.</param>
     /// <param name="allReads">Whether all reads follow the write, and not only those of older revisions.</param>
     public async ValueTask<EtcdStatus?> ReserveAsync(EtcdCall call, TxnRequest request, bool allReads)
     {

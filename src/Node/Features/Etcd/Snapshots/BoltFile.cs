@@ -38,7 +38,6 @@ internal sealed class BoltFile
 
     /// <summary>Computes the layout of a file.</summary>
     /// <param name="buckets">Its buckets, in the order of their names.</param>
-    /// <param name="stop">Cancels the work.</param>
     public BoltFile(IReadOnlyList<BoltBucket> buckets, CancellationToken stop = default)
     {
         _buckets = buckets;

@@ -3,7 +3,6 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
-/// <summary>What a page of a <see cref="BoltFile"/> holds.</summary>
 internal enum BoltPageKind : ushort
 {
     Branch = 1,
@@ -21,7 +20,6 @@ internal sealed class BoltPages
     /// <summary>The length of a page. Longer content overflows into the following pages.</summary>
     public const int Length = 4096;
 
-    /// <summary>The length of a page's header.</summary>
     public const int HeaderLength = 16;
 
     /// <summary>The length of the descriptor that a page has for each row or child, in addition to its bytes.</summary>
@@ -32,7 +30,6 @@ internal sealed class BoltPages
     /// <summary>The offset in the buffer at which the current page ends, with its overflow pages.</summary>
     private int _end;
 
-    /// <summary>How many pages have been started.</summary>
     public ulong Count { get; private set; }
 
     /// <summary>The bytes written since the last <see cref="Clear"/>.</summary>
@@ -45,8 +42,6 @@ internal sealed class BoltPages
     public void Clear() => _output.ResetWrittenCount();
 
     /// <summary>Begins a page.</summary>
-    /// <param name="kind">What it holds.</param>
-    /// <param name="elements">How many rows or children.</param>
     /// <param name="bytes">How many bytes these have.</param>
     /// <returns>The page's number.</returns>
     public ulong Begin(BoltPageKind kind, int elements, int bytes)

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Features.Etcd.Snapshots;
 /// Writes one B+ tree of a <see cref="BoltFile"/> bottom-up, from sorted rows: each page is written when it is full,
 /// and the root last. That is the format of bbolt, in which etcd stores its snapshots.
 /// </summary>
-/// <param name="pages">Receives the pages.</param>
 /// <param name="flags">The flags of each row: 0, or 1 if its value is a nested tree (a bucket).</param>
 internal sealed class BoltTree(BoltPages pages, uint flags)
 {

@@ -36,7 +36,6 @@ internal static class SnapshotContent
     /// The buckets (the tables of etcd's bbolt file), in the order of their names. Those for members, users and alarms
     /// are empty, because the new cluster has its own.
     /// </summary>
-    /// <param name="position">The view's position in the log.</param>
     public static IReadOnlyList<BoltBucket> Of(
         in AppliedPosition position,
         SortedRecords rows,

@@ -4,7 +4,6 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
-/// <summary>The disk has no space for the temporary file of <see cref="SortedRecords"/>.</summary>
 internal sealed class NoDiskSpaceException()
     : Exception("the disk has no free space for the rows while they are sorted");
 
@@ -176,7 +175,6 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
         _length += bytes.Length;
     }
 
-    /// <summary>Reads one sorted run of the file.</summary>
     private sealed class RunReader(SafeFileHandle file, long start, long end, int order)
     {
         private byte[] _buffer = new byte[64 << 10];

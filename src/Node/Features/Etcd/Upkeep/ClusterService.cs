@@ -24,7 +24,6 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     public static bool HasId(Consensus.Member member, ulong id) =>
         EtcdHeaders.IdOf(member.Id) == id || EtcdHeaders.IdOf(UnstartedMember.NameOf(member.Peer)) == id;
 
-    /// <summary>Lists the members.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, MemberListRequest request) =>
         request.Linearizable && await rows.ConfirmAsync(call) is { } error
             ? error
@@ -76,7 +75,6 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         );
     }
 
-    /// <summary>Removes a member.</summary>
     public ValueTask<Reply> RemoveAsync(EtcdCall call, MemberRemoveRequest request) =>
         Find(request.ID, out var rejection) is not { } member
             ? new(rejection)
@@ -86,7 +84,6 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
                 () => new MemberRemoveResponse { Header = Header(), Members = { Members() } }
             );
 
-    /// <summary>Gives a learner its vote.</summary>
     public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request)
     {
         if (Find(request.ID, out var rejection) is not { } member)

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// etcd's <c>Maintenance</c> service: status, alarms, hashes and leadership transfer. <see cref="SnapshotService"/> has
 /// its method <c>Snapshot</c>.
 /// </summary>
-/// <param name="proposals">Proposes the end of an alarm.</param>
 internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
 {
     private static readonly EtcdStatus _noActivation = EtcdStatus.Unsupported(
@@ -24,7 +23,6 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
 
     private readonly Alarms _alarms = new(api);
 
-    /// <summary>Returns this node's status.</summary>
     public async ValueTask<Reply> StatusAsync(EtcdCall call, StatusRequest request)
     {
         var alarms = await _alarms.FindAsync();

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// Accepts the changes that <c>raftctl import --from-etcd</c> sends. It exists because etcd's own methods can set
 /// neither a row's version nor which changes share a revision.
 /// </summary>
-/// <param name="proposals">Proposes the changes.</param>
 internal sealed class MigrationService(EtcdProposals proposals)
 {
     private static readonly EtcdStatus _badVersion = new(

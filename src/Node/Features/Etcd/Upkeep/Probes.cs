@@ -21,12 +21,10 @@ internal sealed class Probes(Http.HttpServices api)
 
     private readonly Alarms _alarms = new(api);
 
-    /// <summary>Whether a request is for one of these endpoints.</summary>
     public static bool Matches(HttpRequest request, string path) =>
         path is Version or Health or Alarms.Path or LiveRead or LocalRead or QuorumRead or Corruption or Voter
         && HttpMethods.IsGet(request.Method);
 
-    /// <summary>Handles such a request.</summary>
     public async ValueTask RespondAsync(HttpContext http, string path)
     {
         switch (path)

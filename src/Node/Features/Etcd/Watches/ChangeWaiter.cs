@@ -18,7 +18,6 @@ internal sealed class ChangeWaiter : IDisposable
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
 
-    /// <param name="hub">The source of the changes.</param>
     /// <param name="keys">Which keys, and which changes.</param>
     /// <param name="next">The first revision that is of interest.</param>
     /// <param name="budget">

@@ -29,9 +29,6 @@ internal sealed class Watch : IDisposable
     private readonly bool _filtersAll;
     private int _isDue;
 
-    /// <param name="hub">The node's changes.</param>
-    /// <param name="id">Its id on the stream.</param>
-    /// <param name="request">What is watched.</param>
     /// <param name="start">The first revision that is of interest.</param>
     /// <param name="wake">Called when there are changes for it.</param>
     /// <param name="owner">Its caller (callers take turns at scanning the history); null for an internal watch.</param>
@@ -69,10 +66,8 @@ internal sealed class Watch : IDisposable
     /// <summary>Its reservation, which is released with it; null if its stream's reservation covers it.</summary>
     public Reservation? Memory { get; init; }
 
-    /// <summary>Its id on the stream.</summary>
     public long Id { get; }
 
-    /// <summary>The keys that it is for.</summary>
     public KeyRange Keys { get; }
 
     /// <summary>The first revision that is of interest.</summary>
@@ -87,10 +82,8 @@ internal sealed class Watch : IDisposable
     /// <summary>How many times in a row its next events got no memory.</summary>
     public int Rejections { get; set; }
 
-    /// <summary>Whether events include the previous row.</summary>
     public bool WantsPrevious { get; }
 
-    /// <summary>Whether the client requested periodic progress notifications.</summary>
     public bool WantsProgress { get; }
 
     /// <summary>Whether the events of one revision may come in several messages.</summary>

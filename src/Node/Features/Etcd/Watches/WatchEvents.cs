@@ -8,8 +8,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Etcd.Watches;
 
 /// <summary>The result of one read of a watch's events.</summary>
-/// <param name="Events">The events, in their order.</param>
-/// <param name="HasMore">Whether more events are available now.</param>
 /// <param name="Compacted">The revision from which the client can watch again, when this watch must end; otherwise
 /// 0.</param>
 /// <param name="Rejection">Why the next revision got no memory; null when it did.</param>
@@ -51,7 +49,6 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     public bool IsFull => _bytes >= SliceBytes || _failedRevision > 0;
 
     /// <summary>Reads complete revisions. Only a watch that allows fragments may get a part of one.</summary>
-    /// <param name="stop">Cancelled when the client is gone.</param>
     public async ValueTask<WatchStep> ReadAsync(Watch watch, CancellationToken stop)
     {
         var cursor = watch.Cursor;

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// <summary>
 /// Sends a watch's next events: in one message, or in fragments if the watch allows them. Not thread-safe.
 /// </summary>
-/// <param name="stream">The client.</param>
 /// <param name="budget">Counts the memory of what is not sent yet.</param>
 /// <param name="account">The account that is charged for the events; null for none.</param>
 internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, ResponseMeter budget, CallerAccount? account)

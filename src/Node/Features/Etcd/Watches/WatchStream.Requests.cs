@@ -48,7 +48,6 @@ internal sealed partial class WatchStream
     }
 
     /// <summary>Creates a watch and confirms it, or tells the client why there is none.</summary>
-    /// <param name="request">What to watch.</param>
     /// <param name="memory">The memory that was reserved for the watch; null if the budget had none.</param>
     private async ValueTask CreateWatchAsync(WatchCreateRequest request, Reservation? memory)
     {

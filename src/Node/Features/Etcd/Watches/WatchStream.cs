@@ -32,7 +32,6 @@ internal sealed partial class WatchStream(
     IEtcdStream stream
 )
 {
-    /// <summary>The watch id that addresses all watches of the stream.</summary>
     private const long AllWatches = -1;
 
     /// <summary>How many requests are queued, and handled in one batch.</summary>

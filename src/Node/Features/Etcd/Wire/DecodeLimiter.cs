@@ -25,8 +25,6 @@ internal sealed class DecodeLimiter
     /// <summary>Waits for a permit, and then decodes a message.</summary>
     /// <param name="caller">The caller, among whom permits are shared fairly.</param>
     /// <param name="cost">The message's maximum cost.</param>
-    /// <param name="decode">Does the work.</param>
-    /// <param name="stop">Ends the wait.</param>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<T> RunAsync<T>(string caller, long cost, Func<T> decode, CancellationToken stop)
     {

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// <summary>One method of etcd's services: its handler, the right that it requires, and its audit action.</summary>
 internal abstract class EtcdMethod : RpcMethod
 {
-    /// <summary>The placeholder for any method that does not exist.</summary>
     public static readonly EtcdMethod Unknown = new StreamMethod(static (_, _) => new(EtcdStatus.NotCapable))
     {
         Name = "other",
@@ -19,7 +18,6 @@ internal abstract class EtcdMethod : RpcMethod
     /// <summary>Its action name in the audit log; null if it is not audited.</summary>
     public string? Action { get; set; }
 
-    /// <summary>The minimum right that a client needs for it.</summary>
     public Right RequiredRight { get; set; } = Permissions.Administer;
 
     /// <summary>
@@ -75,8 +73,6 @@ internal abstract class EtcdMethod : RpcMethod
     ) => default;
 
     /// <summary>Handles a call.</summary>
-    /// <param name="call">The call's context.</param>
-    /// <param name="stream">Its messages.</param>
     /// <param name="request">Its request; null for a stream.</param>
     /// <returns>Its status, with the message that is still to be written, if any.</returns>
     public abstract ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream, IMessage? request);

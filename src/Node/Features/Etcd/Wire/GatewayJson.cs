@@ -7,7 +7,6 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Features.Etcd.Wire;
 
-/// <summary>Formats and parses protobuf messages in the format of etcd's JSON gateway.</summary>
 internal static partial class GatewayJson
 {
     private static readonly JsonFormatter _formatter = new(
@@ -15,7 +14,6 @@ internal static partial class GatewayJson
     );
     private static readonly JsonParser _parser = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
 
-    /// <summary>Writes a message.</summary>
     public static string Format(IMessage message) => _formatter.Format(message);
 
     /// <summary>

@@ -41,18 +41,14 @@ internal static class GrpcFrames
     /// <summary>The default maximum length of a message.</summary>
     public const int MaxMessageLength = NodeOptions.DefaultEtcdMaxRequest + Overhead;
 
-    /// <summary>The length of a message's prefix.</summary>
     public const int PrefixLength = 5;
 
     private const byte NotCompressed = 0;
     private const string Gzip = "gzip";
 
     /// <summary>Reads the next message.</summary>
-    /// <param name="input">The stream.</param>
-    /// <param name="parser">Parses the message.</param>
     /// <param name="encoding">The compression that the client has declared; empty for none.</param>
     /// <param name="memory">Holds the message's memory until the next one is read.</param>
-    /// <param name="stop">Ends the wait.</param>
     /// <param name="maxLength">The maximum length of a message, also after decompression.</param>
     /// <returns>The message or the error. Both are null at the end of the stream.</returns>
     public static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(

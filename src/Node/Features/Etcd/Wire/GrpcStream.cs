@@ -14,9 +14,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// <summary>
 /// The server side of one gRPC call over HTTP/2: its messages, deadline and status (grpc/grpc, doc/PROTOCOL-HTTP2.md).
 /// </summary>
-/// <param name="bodies">Provides the budget for long messages.</param>
-/// <param name="decodeLimiter">Queues the decoding of compressed and long messages.</param>
-/// <param name="maxLength">The maximum length of a message.</param>
 internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLimiter decodeLimiter, int maxLength)
     : IEtcdStream,
         IMessageMemory
@@ -51,7 +48,6 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     /// </summary>
     public RequestContext? Call { get; init; }
 
-    /// <summary>Whether a request is a gRPC call.</summary>
     public static bool Matches(HttpRequest request) =>
         request.ContentType is { } type
         && type.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase)
@@ -242,8 +238,6 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     private int Write(IMessage message) => GrpcFrames.Write(http.Response.BodyWriter, message);
 
     /// <summary>Ends the call.</summary>
-    /// <param name="status">How it ended.</param>
-    /// <param name="hasMessage">Whether a message was written.</param>
     public void End(EtcdStatus status, bool hasMessage)
     {
         // Without a message, the status goes into the headers and there are no trailers.

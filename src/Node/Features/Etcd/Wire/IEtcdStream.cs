@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 internal interface IEtcdStream
 {
     /// <summary>Reads the client's next message.</summary>
-    /// <param name="parser">Parses the message.</param>
     /// <param name="stop">Cancels the wait. By default the wait ends when the client is gone.</param>
     /// <returns>The message or the error. Both are null when the client has finished sending.</returns>
     ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)

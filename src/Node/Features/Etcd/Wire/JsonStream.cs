@@ -13,9 +13,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// One call through etcd's JSON gateway. Fields have their protobuf names, 64-bit numbers are strings, and bytes are
 /// base64. A streaming method responds with lines of <c>{"result":…}</c>.
 /// </summary>
-/// <param name="bodies">Receives the body within its budget.</param>
-/// <param name="decodeLimiter">Queues the decoding of long messages.</param>
-/// <param name="isStream">Whether the method streams.</param>
 /// <param name="maxLength">The maximum length of a message, before base64 encoding.</param>
 internal sealed class JsonStream(
     HttpContext http,
@@ -105,7 +102,6 @@ internal sealed class JsonStream(
         }
     }
 
-    /// <summary>Ends the call with a rejection.</summary>
     public void Reject(EtcdStatus status)
     {
         var response = http.Response;

@@ -4,10 +4,8 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 
 /// <summary>The result of a unary call: a response message, or the status that explains why there is none.</summary>
 /// <param name="Message">The message; null for a rejection.</param>
-/// <param name="Status">How it ended.</param>
 internal readonly record struct Reply(IMessage? Message, EtcdStatus Status)
 {
-    /// <summary>A successful reply.</summary>
     public static Reply Of(IMessage message) => new(message, EtcdStatus.Ok);
 
     /// <summary>

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// half-built response, because two that wait for each other's memory would never finish. The server then waits with
 /// <see cref="TryWaitAsync"/>, and runs the handler again with that memory reserved.
 /// </remarks>
-/// <param name="memory">An empty reservation of the budget for responses.</param>
 /// <param name="isJson">Whether the response is JSON, for etcd's HTTP gateway.</param>
 internal sealed class ResponseMeter(Reservation memory, bool isJson)
 {
@@ -42,7 +41,6 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     // How often TryWaitAsync was called.
     private int _waits;
 
-    /// <summary>Whether it has reserved something.</summary>
     public bool HasReservation => memory.Amount > 0;
 
     /// <summary>Whether the last attempt to reserve failed only because other responses hold the memory.</summary>
@@ -102,7 +100,6 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         return memory.ResizeAsync(_requested, stop);
     }
 
-    /// <summary>Releases the memory.</summary>
     public void Release()
     {
         memory.Dispose();

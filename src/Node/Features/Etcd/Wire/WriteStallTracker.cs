@@ -8,10 +8,8 @@ internal sealed class WriteStallTracker
     // When the current write began, in milliseconds of the system's tick count; 0 while none is running.
     private long _since;
 
-    /// <summary>Marks the start of a write.</summary>
     public void Begin() => Volatile.Write(ref _since, Math.Max(1, Environment.TickCount64));
 
-    /// <summary>Marks the end of the write.</summary>
     public void End() => Volatile.Write(ref _since, 0);
 
     /// <summary>Whether the current write has been blocked for at least this long.</summary>

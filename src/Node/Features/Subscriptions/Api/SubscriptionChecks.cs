@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>What a request does with a subscription.</summary>
 internal enum SubscriptionUse
 {
     /// <summary>It shows the status or the dead letters.</summary>

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="Push">The webhook with its secrets; null if workers fetch the events.</param>
 internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long? From, PushInput? Push)
 {
-    /// <summary>The maximum number of filters, and of columns in <c>changed</c>.</summary>
     public const int MaxListItems = 64;
 
     public const int MaxRetries = 100;
@@ -98,9 +97,6 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     }
 
     /// <summary>Reads a list of strings; null when the member is missing or invalid.</summary>
-    /// <param name="reader">The object.</param>
-    /// <param name="name">The member.</param>
-    /// <param name="max">The maximum number of items.</param>
     /// <param name="check">Returns an error message for an item, or null if it is valid.</param>
     public static ImmutableArray<string>? ReadStrings(
         ObjectReader reader,

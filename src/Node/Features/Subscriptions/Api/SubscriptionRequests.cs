@@ -21,7 +21,6 @@ internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription,
 /// </remarks>
 internal static class SubscriptionRequests
 {
-    /// <summary>The maximum number of dead letters on a page.</summary>
     public const int MaxLetters = 1000;
 
     /// <summary>Lists the subscriptions that the caller may see.</summary>
@@ -144,9 +143,6 @@ internal static class SubscriptionRequests
     }
 
     /// <summary>On the leader: finds a subscription, checks the caller's access to it, and runs a step on it.</summary>
-    /// <param name="name">The subscription.</param>
-    /// <param name="step">What to do with the subscription.</param>
-    /// <param name="body">The request's body, for the leader.</param>
     /// <param name="confirmsLeadership">
     /// Whether the leader first confirms its leadership. A step that saves needs no separate confirmation.
     /// </param>

@@ -14,7 +14,6 @@ internal sealed record SubscriptionDefined(long Revision, string Name, Row Row) 
     public string? Secret { get; init; }
 }
 
-/// <summary>The status of a subscription.</summary>
 internal sealed record SubscriptionFound(SubscriptionStatus Status) : Result;
 
 /// <summary>The status of each of the caller's subscriptions.</summary>

@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Every such transaction has three parts: a check that the row is unchanged, the operations that the derived class
 /// adds in <see cref="Decide"/>, and a read of the resulting row for the response.
 /// </remarks>
-/// <param name="name">The subscription.</param>
 internal abstract class SubscriptionWrite(string name) : Write
 {
     protected string Name => name;
@@ -181,7 +180,6 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
 }
 
 /// <summary>Restarts a subscription from a revision. A paused one stays paused.</summary>
-/// <param name="name">The subscription.</param>
 /// <param name="from">The first revision; 0 for all rows first; null for the next change.</param>
 internal sealed class SubscriptionReplay(string name, long? from) : SubscriptionWrite(name)
 {
@@ -211,7 +209,6 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
 }
 
 /// <summary>Replaces the signing secret of a webhook.</summary>
-/// <param name="name">The subscription.</param>
 /// <param name="key">The key that the caller supplies; null to generate one.</param>
 internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite(name)
 {

@@ -16,13 +16,9 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </remarks>
 internal static class WorkerRequests
 {
-    /// <summary>The maximum number of events in one claim.</summary>
     public const int MaxEvents = 1000;
 
     /// <summary>Claims events, and waits for some if none is ready.</summary>
-    /// <param name="name">The subscription.</param>
-    /// <param name="max">The maximum number of events.</param>
-    /// <param name="wait">How long to wait for the first.</param>
     /// <param name="recheck">
     /// Checks the caller's token again after a wait, and returns the error if it was revoked.
     /// </param>

@@ -10,14 +10,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>
 /// A subscription's event whose last attempt has failed. It is stored until it is replayed or discarded.
 /// </summary>
-/// <param name="Revision">The revision of its change.</param>
-/// <param name="Position">The index of its change within that revision.</param>
 /// <param name="Time">The time of the change, in microseconds since 1970 (UTC).</param>
 /// <param name="Lane">Its lane. Events of one lane are delivered in order.</param>
 /// <param name="Bytes">The length of its change's JSON.</param>
 /// <param name="At">When it became a dead letter.</param>
-/// <param name="Attempts">How many attempts have failed.</param>
-/// <param name="Why">Why the last attempt failed.</param>
 internal sealed record DeadLetter(
     long Revision,
     long Position,
@@ -42,19 +38,14 @@ internal sealed record DeadLetter(
 /// </summary>
 internal static class DeadLetters
 {
-    /// <summary>With this many letters, a subscription pauses.</summary>
     public const int MaxCount = 10_000;
 
-    /// <summary>With this many bytes of letters, it pauses too.</summary>
     public const long MaxBytes = 256L << 20;
 
     /// <summary>The longest piece of a change.</summary>
     public const int PieceBytes = 1 << 20;
 
     /// <summary>A subscription's letters in the order of their changes.</summary>
-    /// <param name="rows">A view.</param>
-    /// <param name="name">The subscription.</param>
-    /// <param name="from">The first event to include.</param>
     public static IEnumerable<DeadLetter> Read(IRowReader rows, string name, EventPosition from = default)
     {
         var keys = RangeOf($"{name}/letters/") with { Start = LetterKey(name, from) };

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>Receives the events that an <see cref="EventReader"/> finds.</summary>
 internal interface IEventSink
 {
-    /// <summary>Whether it has enough for now.</summary>
     bool IsFull { get; }
 
     /// <summary>The position of the first event that the sink needs. The reader skips earlier ones.</summary>
@@ -51,11 +50,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private Queue<string>? _tables;
     private KeyRange _remainingKeys;
 
-    /// <param name="definition">The subscription.</param>
     /// <param name="owner">Whom it reads for. Owners take turns at scanning the history.</param>
-    /// <param name="saved">Its saved progress.</param>
-    /// <param name="node">The node's changes and definitions.</param>
-    /// <param name="sink">Receives the events.</param>
     /// <param name="wake">Called when there may be more.</param>
     public EventReader(
         SubscriptionDefinition definition,
@@ -106,7 +101,6 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     /// <param name="awaited">
     /// A revision that must be read now, even if the hub, which announces new changes to readers, has not reached it.
     /// </param>
-    /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
     /// <returns>Whether more can be read at once.</returns>
     public async ValueTask<bool> ReadAsync(long awaited, CancellationToken cancellation)
     {

@@ -19,10 +19,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// An event is a head, <c>{"id":…,"revision":…,"at":…,"attempt":1,</c>, followed by the members of its change,
 /// <c>"op":…,"table":…,"key":…,"before":…,"after":…}</c>. A dead letter stores only the change.
 /// </remarks>
-/// <param name="name">The subscription.</param>
-/// <param name="ids">Makes their ids.</param>
-/// <param name="rows">The view to read in.</param>
-/// <param name="tables">The node's definitions.</param>
 /// <param name="memory">The reservation, which grows with all that is rendered.</param>
 internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, Definitions tables, Reservation memory)
     : IDisposable
@@ -152,9 +148,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.ToPosition(), output));
 
     /// <summary>Builds an event's JSON: the head, followed by the members of its change.</summary>
-    /// <param name="head">The text that replaces the change's opening brace.</param>
     /// <param name="stored">The stored length of the change's key and rows.</param>
-    /// <param name="write">Writes the change.</param>
     private byte[]? Compose(string head, int stored, Action<IBufferWriter<byte>> write)
     {
         if (!TryReserve(stored))

@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// The subscription. <c>Where</c> filters rows by their columns, <c>Changed</c> lists the columns of which an update
 /// must change one, and <c>By</c> is the column whose value chooses the lane in place of the key.
 /// </param>
-/// <param name="tables">Finds the definitions of tables.</param>
 internal sealed class EventSelector(SubscriptionDefinition definition, Definitions tables)
 {
     private readonly byte[] _table = Encoding.UTF8.GetBytes(definition.Table ?? "");
@@ -68,7 +67,6 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     }
 
     /// <summary>The event for the iterator's current change; null when the change is filtered out.</summary>
-    /// <param name="change">The iterator.</param>
     /// <param name="rows">Returns a view that is not older than the iterator's.</param>
     public EventMetadata? Select(IChangeIterator change, Func<IRowReader> rows)
     {

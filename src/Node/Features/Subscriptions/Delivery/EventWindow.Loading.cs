@@ -20,7 +20,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed partial class EventWindow
 {
     /// <summary>Resumes from saved progress.</summary>
-    /// <param name="saved">The progress.</param>
     /// <param name="laneRule">A hash of the definition's options that assign events to lanes.</param>
     /// <param name="budget">Its part of the node's memory; with null, only the window's fixed limits apply.</param>
     public EventWindow(SubscriptionProgress saved, ulong laneRule, WindowBudget? budget)

@@ -50,8 +50,6 @@ internal sealed partial class EventWindow
     }
 
     /// <summary>Returns what has changed since the last call, or everything for a snapshot.</summary>
-    /// <param name="cluster">The cluster's id.</param>
-    /// <param name="isSnapshot">Whether to list everything.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
     /// <param name="keepsLettersOpen">
     /// Whether those stay unfinished and block their lanes, because the subscription stops a key on failure.

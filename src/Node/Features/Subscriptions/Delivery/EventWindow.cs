@@ -221,7 +221,6 @@ internal sealed partial class EventWindow
         _budget?.Resize(Bytes);
     }
 
-    /// <summary>Whether there is memory for this many more dead letters.</summary>
     public bool HasMemoryForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
 
     /// <summary>Adds a dead letter, unless its event is already in the window.</summary>

@@ -9,7 +9,6 @@ internal interface IPusher
     string? ValidateTarget(PushTarget target);
 
     /// <summary>Sends the events of one subscription, on the node that leads.</summary>
-    /// <param name="deliveries">The subscription.</param>
     /// <param name="stopped">Cancelled when the leadership ends, or the definition or the secret changes.</param>
     Task PushAsync(IDeliveries deliveries, CancellationToken stopped);
 }
@@ -50,8 +49,6 @@ internal sealed record Delivery(long Claim, IReadOnlyList<DeliveredEvent> Events
 
 /// <summary>An event that is being delivered.</summary>
 /// <param name="Id">Its id, the same at every attempt.</param>
-/// <param name="Revision">The revision of the change.</param>
-/// <param name="At">The time of the change.</param>
 /// <param name="Op">insert, update, delete or snapshot.</param>
 /// <param name="Attempt">Which attempt this is, from 1.</param>
 /// <param name="Json">The complete event, as a worker sees it.</param>
@@ -66,7 +63,6 @@ internal sealed record DeliveredEvent(
     ReadOnlyMemory<byte> Json
 );
 
-/// <summary>The outcome of a push request.</summary>
 internal abstract record DeliveryOutcome
 {
     private DeliveryOutcome() { }

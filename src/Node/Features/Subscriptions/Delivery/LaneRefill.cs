@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// is parked (see <see cref="ParkedLanes"/>). Once that lane is empty, this reader goes back and adds the skipped
 /// events to the window. Not thread-safe.
 /// </summary>
-/// <param name="subscription">The subscription that has the lanes.</param>
 /// <param name="wake">Called when there may be more.</param>
 internal sealed class LaneRefill(Subscription subscription, SubscriptionServices services, Action wake)
     : IEventSink,
@@ -27,7 +26,6 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     /// changes.
     /// </summary>
     /// <param name="firstReader">The revision that the window's first reader has reached.</param>
-    /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
     /// <returns>Whether more can be read at once.</returns>
     public async ValueTask<bool> ReadAsync(long firstReader, CancellationToken cancellation)
     {

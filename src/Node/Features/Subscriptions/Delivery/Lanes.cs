@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// it reaches the front.
 /// </para>
 /// </remarks>
-/// <param name="onSet">Called with each event that <see cref="Set"/> has changed.</param>
 internal sealed class Lanes(Action<PendingEvent> onSet)
 {
     private readonly Dictionary<ulong, Lane> _lanes = [];
@@ -84,7 +83,6 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     /// <summary>The number of a lane's events that are not dead letters.</summary>
     public int ChangesOf(ulong lane) => _lanes.GetValueOrDefault(lane)?.Changes ?? 0;
 
-    /// <summary>The first event of an event's lane.</summary>
     public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Metadata!.Lane].Events.Peek();
 
     /// <summary>
@@ -210,7 +208,6 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     {
         public Queue<PendingEvent> Events { get; set; } = new(1);
 
-        /// <summary>The number of its events that are claimed.</summary>
         public int Claimed { get; set; }
 
         /// <summary>The number of its unfinished events that are not dead letters.</summary>

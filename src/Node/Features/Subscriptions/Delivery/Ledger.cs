@@ -3,10 +3,8 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>A worker's verdict on one claimed event.</summary>
-/// <param name="Position">The event.</param>
 /// <param name="IsDone">Whether it is finished. Otherwise its attempt has failed.</param>
 /// <param name="After">The pause before the next attempt; null for that of the schedule.</param>
-/// <param name="Why">Why it failed.</param>
 internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSpan? After = null, string? Why = null)
 {
     /// <summary>Whether the worker never started it. It is ready again at once, and no attempt counts.</summary>
@@ -327,7 +325,6 @@ internal sealed partial class Ledger
     }
 
     /// <summary>Returns what has changed in the progress since the last call.</summary>
-    /// <param name="isSnapshot">Whether to list everything instead.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
     public ProgressDelta TakeDelta(bool isSnapshot, IReadOnlySet<PendingEvent> becomingLetters)
     {
@@ -418,7 +415,6 @@ internal sealed partial class Ledger
     }
 
     /// <summary>A claim that has not ended.</summary>
-    /// <param name="Events">The events that it was given.</param>
     /// <param name="Since">The timestamp from which its duration counts.</param>
     private sealed record ActiveClaim(List<PendingEvent> Events, long Since);
 }

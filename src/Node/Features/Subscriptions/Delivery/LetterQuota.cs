@@ -19,7 +19,6 @@ internal sealed class LetterTally(string? owner, string? table)
 
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>The total bytes of the letters' changes.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <summary>The bytes that the letters count against a quota.</summary>
@@ -63,10 +62,7 @@ internal sealed class LetterQuota
     }
 
     /// <summary>Counts one more letter, unless the quota is used up.</summary>
-    /// <param name="tally">Its subscription's letters.</param>
-    /// <param name="table">Its row's table.</param>
     /// <param name="tableQuota">That table's <c>maxBytes</c>; null for none.</param>
-    /// <param name="bytes">The length of its change.</param>
     /// <returns>Why it was not counted; null when it was.</returns>
     public string? TryAdd(LetterTally tally, string table, long? tableQuota, long bytes)
     {

@@ -40,13 +40,11 @@ internal sealed class ParkedLanes
     /// <summary>Whether the second reader still has a lane to fill.</summary>
     public bool IsRefilling => _refilling.Count > 0;
 
-    /// <summary>Whether <see cref="BeginRefill"/> may find a lane.</summary>
     public bool HasCandidates => _candidates.Count > 0;
 
     /// <summary>The first position that the second reader has not read.</summary>
     public EventPosition Reached => _reached;
 
-    /// <summary>How many lanes have changed since the last save.</summary>
     public int ChangedCount => _changed.Count;
 
     /// <summary>The oldest revision that a lane lacks; <see cref="long.MaxValue"/> when none is parked.</summary>

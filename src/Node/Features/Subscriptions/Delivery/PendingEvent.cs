@@ -20,7 +20,6 @@ internal sealed record EventMetadata(long Time, string Op, string Table, byte[] 
 /// lane (the queue of its key), is claimed by a worker or a webhook request, and then finishes or waits for a retry.
 /// The subscription's lock guards it.
 /// </summary>
-/// <param name="position">The event's revision and position.</param>
 /// <param name="isLetter">Whether it is a dead letter that is replayed.</param>
 internal sealed class PendingEvent(EventPosition position, bool isLetter)
 {
@@ -44,7 +43,6 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// </summary>
     public EventMetadata? Metadata { get; set; }
 
-    /// <summary>How many attempts have failed.</summary>
     public int Attempts { get; set; }
 
     /// <summary>The time of the next attempt, in milliseconds since 1970 (UTC), or <see cref="AtOnce"/>.</summary>

@@ -23,9 +23,7 @@ internal sealed class ProgressWriter
     private bool _isConfirmed;
 
     /// <summary>Encodes the next save.</summary>
-    /// <param name="ledger">The subscription's delivery state. Its window has the unfinished events.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
-    /// <param name="stateVersion">The cluster's state version.</param>
     public (ProgressPart Part, byte[] Content) Encode(
         Ledger ledger,
         IReadOnlySet<PendingEvent> becomingLetters,

@@ -16,9 +16,7 @@ internal sealed record RetiredKey(byte[] Key, DateTimeOffset Until)
 /// The signing keys and custom headers of a subscription's webhook. They are stored outside the rows, so that no client
 /// can read them.
 /// </summary>
-/// <param name="Key">The key that signs.</param>
 /// <param name="FormerKey">The key before it; null for none.</param>
-/// <param name="FormerUntil">Until when the former key signs too.</param>
 /// <param name="Headers">The user's own headers.</param>
 internal sealed record PushSecrets(
     byte[] Key,
@@ -27,7 +25,6 @@ internal sealed record PushSecrets(
     ImmutableArray<KeyValuePair<string, string>> Headers
 )
 {
-    /// <summary>What a valid secret looks like, for error messages.</summary>
     public const string Form = "whsec_ and 24 to 64 bytes in base64";
 
     private const string Prefix = "whsec_";
@@ -65,8 +62,6 @@ internal sealed record PushSecrets(
             : null;
 
     /// <summary>Rotates to a new key. The current one keeps signing while receivers change over.</summary>
-    /// <param name="key">The new key.</param>
-    /// <param name="now">The time.</param>
     /// <param name="stateVersion">
     /// The cluster's state version. Below <c>OfSubscriptionInfo</c>, not all nodes can read <see cref="OlderKeys"/>, so
     /// only one former key is stored.

@@ -8,12 +8,8 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>The services of a node that subscriptions use.</summary>
-/// <param name="Hub">The node's changes, and its rows.</param>
 /// <param name="Tables">The node's definitions, which all subscriptions share.</param>
-/// <param name="Cluster">The cluster's id.</param>
-/// <param name="Time">The clock.</param>
 /// <param name="Log">Receives a warning when a subscription stops delivering.</param>
-/// <param name="IsDiskLow">Whether any voter's disk is low.</param>
 internal sealed record SubscriptionServices(
     IConsensus Consensus,
     ChangeHub Hub,

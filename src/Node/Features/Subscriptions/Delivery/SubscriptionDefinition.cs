@@ -18,11 +18,7 @@ internal enum EventFormat
 }
 
 /// <summary>Where a subscription sends its events.</summary>
-/// <param name="Url">The receiver.</param>
 /// <param name="HeaderNames">The user's own headers. Their values are in <see cref="PushSecrets"/>.</param>
-/// <param name="Timeout">How long a request may take.</param>
-/// <param name="Concurrency">The maximum number of concurrent requests.</param>
-/// <param name="Max">The maximum number of events in a request.</param>
 internal sealed record PushTarget(
     Uri Url,
     ImmutableArray<string> HeaderNames,
@@ -50,7 +46,6 @@ internal sealed record SubscriptionDefinition
     /// <summary>The table; null for <c>kv</c> and all tables with a leader.</summary>
     public string? Table { get; init; }
 
-    /// <summary>What the keys begin with.</summary>
     public string Prefix { get; init; } = "";
 
     public ImmutableArray<ChangeOperation> On { get; init; } = Operations;
@@ -67,7 +62,6 @@ internal sealed record SubscriptionDefinition
     /// <summary>The column whose value orders events in place of the row's key; null for none.</summary>
     public string? By { get; init; }
 
-    /// <summary>Whether it includes changes of shared tables that originated at other sites.</summary>
     public bool IncludesOtherSites { get; init; }
 
     /// <summary>For how long it keeps the history of its unfinished events from being dropped.</summary>
@@ -142,7 +136,6 @@ internal sealed record SubscriptionDefinition
             _ => "delete",
         };
 
-    /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
     public static SubscriptionDefinition Read(ReadOnlyMemory<byte> row)
     {
         var stored = JsonSerializer.Deserialize(row.Span, SubscriptionJson.Default.StoredSubscription)!;

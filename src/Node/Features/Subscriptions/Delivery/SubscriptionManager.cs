@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </summary>
 internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyncDisposable
 {
-    /// <summary>The maximum number of subscriptions in a cluster.</summary>
     public const int MaxSubscriptions = 256;
 
     /// <summary>

@@ -41,7 +41,6 @@ internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasO
     [JsonIgnore]
     public bool IsOfStateVersion6 => HasOwnIds && MadeWith is null;
 
-    /// <summary>Represents a missing row.</summary>
     public static SubscriptionOwner None { get; } = new(Token: null, HasQuota: false, HasOwnIds: false);
 
     public static byte[] KeyOf(string name) => Encoding.UTF8.GetBytes($"{name}/owner");
@@ -51,7 +50,6 @@ internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasO
             ? JsonSerializer.Deserialize(row.Value.Span, SubscriptionJson.Default.SubscriptionOwner)!
             : None;
 
-    /// <summary>The operation that stores it.</summary>
     public Operation Write(string name) =>
         new Operation.Put(
             SystemTables.SubscriptionInfo,

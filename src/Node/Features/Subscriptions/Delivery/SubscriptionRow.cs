@@ -5,7 +5,6 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>A subscription's stored row, with its parsed definition.</summary>
 internal sealed record SubscriptionRow(string Name, Row Row)
 {
     public SubscriptionDefinition Definition { get; } = SubscriptionDefinition.Read(Row.Value);

@@ -3,7 +3,6 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Whether a subscription delivers.</summary>
 internal enum SubscriptionState
 {
     Active,
@@ -13,7 +12,6 @@ internal enum SubscriptionState
     Lost,
 }
 
-/// <summary>A subscription's status, as the leader knows it.</summary>
 internal sealed record SubscriptionStatus
 {
     public required string Name { get; init; }

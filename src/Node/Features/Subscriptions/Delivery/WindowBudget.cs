@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// of the pool, and those with consumers three quarters. The last quarter gives every subscription a small window, so
 /// that none starves. The pool can be overdrawn, which makes its available size negative.
 /// </remarks>
-/// <param name="pool">The memory of all windows.</param>
 internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
 {
     /// <summary>The reservation changes in such steps, since each change takes the lock of all budgets.</summary>
@@ -34,7 +33,6 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
 
     private long AvailableBeforeLastQuarter => pool.Available - (Total / 4);
 
-    /// <summary>Sets the reservation to the window's size.</summary>
     public void Resize(long bytes) => _reserved.Resize(_isDisposed ? 0 : (bytes + Step - 1) / Step * Step);
 
     /// <summary>Whether a window of a size may read one more event.</summary>

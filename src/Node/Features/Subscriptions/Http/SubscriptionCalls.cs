@@ -36,7 +36,6 @@ internal static class SubscriptionCalls
 
     public static ValueTask ResumeAsync(Call call) => WithName(call, SubscriptionRequests.ResumeAsync);
 
-    /// <summary>Discards the subscription's dead letters.</summary>
     public static ValueTask DiscardAsync(Call call) => WithName(call, SubscriptionRequests.DiscardLettersAsync);
 
     public static ValueTask DeleteAsync(Call call) =>
@@ -63,7 +62,6 @@ internal static class SubscriptionCalls
             (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body)
         );
 
-    /// <summary>Extends a worker's claim.</summary>
     public static ValueTask ExtendAsync(Call call) =>
         WithJsonAsync(
             call,

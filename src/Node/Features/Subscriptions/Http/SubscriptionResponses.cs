@@ -6,7 +6,6 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Writes the responses about subscriptions.</summary>
 internal static class SubscriptionResponses
 {
     public static ValueTask WriteResponseAsync(Call call, SubscriptionDefined defined)
@@ -73,7 +72,6 @@ internal static class SubscriptionResponses
             )
             : OkAsync(call, new SettledBody(claim.Claim, claim.Open), StatusJson.Default.SettledBody);
 
-    /// <summary>Writes a page of dead letters.</summary>
     public static ValueTask WriteResponseAsync(Call call, LettersListed page) =>
         EventResponse.EndAsync(
             call,
@@ -123,7 +121,6 @@ internal sealed record ExtendedBody(
 /// <summary>Writes a state in lower case.</summary>
 internal sealed class StateConverter() : JsonStringEnumConverter<SubscriptionState>(JsonNamingPolicy.CamelCase);
 
-/// <summary>The JSON serializer context for the status of subscriptions and claims.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,

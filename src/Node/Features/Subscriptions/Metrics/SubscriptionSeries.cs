@@ -69,6 +69,5 @@ internal static class SubscriptionSeries
         "outcome"
     );
 
-    /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 }

@@ -7,12 +7,9 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 
 /// <summary>What one request of a webhook carries.</summary>
 /// <param name="Id">The value of <c>webhook-id</c>.</param>
-/// <param name="ContentType">The body's media type.</param>
-/// <param name="Bytes">The body.</param>
 internal readonly record struct PushBody(string Id, string ContentType, ReadOnlyMemory<byte> Bytes);
 
 /// <summary>Makes the bodies of one subscription's requests.</summary>
-/// <param name="format">The events' format.</param>
 /// <param name="inBatches">
 /// Whether every body is a list, even of one event, so that a receiver gets only one shape.
 /// </param>
@@ -31,7 +28,6 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
     private readonly DebeziumJson _debezium = new(cluster, hasKeyColumn);
     private readonly CloudEventJson _cloudEvents = new(cluster);
 
-    /// <summary>Makes the body for one event, or for a batch.</summary>
     public PushBody Make(IReadOnlyList<DeliveredEvent> events)
     {
         var length = 0;

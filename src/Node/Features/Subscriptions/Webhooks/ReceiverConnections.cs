@@ -21,9 +21,6 @@ internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Sock
 /// only while enough are left for other pushes' first sockets, so receivers that hang can't starve one that responds.
 /// One task rents connections, and any task may return them.
 /// </summary>
-/// <param name="name">The subscription.</param>
-/// <param name="maximum">The maximum number of connections.</param>
-/// <param name="newSender">Makes a sender.</param>
 internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets budgets, Func<WebhookSender> newSender)
 {
     /// <summary>About how much memory a connection takes with TLS.</summary>
@@ -111,7 +108,6 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
         _returned.Raise();
     }
 
-    /// <summary>Closes the connections that no request uses.</summary>
     public void CloseIdle()
     {
         lock (_gate)

@@ -21,7 +21,6 @@ internal sealed class WebhookSender : IDisposable
     private readonly HttpMessageInvoker _http;
     private readonly CancellationTokenSource _closed = new();
 
-    /// <param name="allowed">What the node's option allows.</param>
     /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
     public WebhookSender(HostAllowList allowed, TimeProvider time, NameResolver? resolve = null)
     {

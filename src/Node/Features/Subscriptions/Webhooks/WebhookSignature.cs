@@ -8,8 +8,6 @@ internal static class WebhookSignature
 {
     /// <summary>Makes the value of <c>webhook-signature</c>, with a signature for each key.</summary>
     /// <param name="keys">The signing keys: several while a secret is being rotated.</param>
-    /// <param name="id">The value of <c>webhook-id</c>.</param>
-    /// <param name="timestamp">The value of <c>webhook-timestamp</c>.</param>
     public static string Sign(ReadOnlySpan<byte[]> keys, string id, string timestamp, ReadOnlySpan<byte> body)
     {
         var head = Encoding.UTF8.GetBytes($"{id}.{timestamp}.");
