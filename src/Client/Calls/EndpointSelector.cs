@@ -19,14 +19,12 @@ internal sealed class EndpointSelector(
     ReadBalancer? balancer
 )
 {
-    // The index of the current endpoint.
-    private int _current;
+    private int _currentIndex;
 
     // Null while the leader is unknown, and after it has failed.
     private volatile Uri? _leader;
 
-    // The members' addresses by their ids.
-    private volatile ImmutableDictionary<string, Uri> _urls = ImmutableDictionary<string, Uri>.Empty;
+    private volatile ImmutableDictionary<string, Uri> _urlsById = ImmutableDictionary<string, Uri>.Empty;
 
     // The id of a leader whose address is unknown, until a caller starts to look it up.
     private string? _unresolved;
@@ -48,7 +46,7 @@ internal sealed class EndpointSelector(
         && !monitor.IsAvoided(leader)
         && addresses.FindLearned(leader) is not { IsAvoided: true }
             ? leader
-            : endpoints[FirstUsableIndex(Volatile.Read(ref _current))];
+            : endpoints[FirstUsableIndex(Volatile.Read(ref _currentIndex))];
 
     /// <summary>Prefers other nodes from now on, because this one was unreachable or unavailable.</summary>
     internal void Avoid(Uri endpoint)
@@ -60,12 +58,12 @@ internal sealed class EndpointSelector(
         }
 
         // Move on only if Choose would still return the failed endpoint.
-        var current = Volatile.Read(ref _current);
+        var current = Volatile.Read(ref _currentIndex);
         var chosen = FirstUsableIndex(current);
         if (endpoints[chosen] == endpoint)
         {
             // If several calls fail at once, only the first advances the index.
-            _ = Interlocked.CompareExchange(ref _current, (chosen + 1) % endpoints.Length, current);
+            _ = Interlocked.CompareExchange(ref _currentIndex, (chosen + 1) % endpoints.Length, current);
         }
     }
 
@@ -97,7 +95,7 @@ internal sealed class EndpointSelector(
         }
 
         // The name is an id. If its address is unknown, leave it for TakeUnresolvedLeader.
-        if (url is null && named is not null && !_urls.TryGetValue(named, out url))
+        if (url is null && named is not null && !_urlsById.TryGetValue(named, out url))
         {
             Volatile.Write(ref _unresolved, named);
             return;
@@ -168,7 +166,7 @@ internal sealed class EndpointSelector(
             }
         }
 
-        _urls = urls.ToImmutable();
+        _urlsById = urls.ToImmutable();
     }
 
     internal void LearnStatus(Attempt.Responded response, ClusterStatus status)

@@ -36,8 +36,7 @@ public sealed class TransactionWork(IRowReader rows)
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
 
-    // The rows that conditions and operations have named by their keys.
-    private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
+    private readonly Dictionary<(string Table, string Key), VisitedRow> _rowsNamedByKey = [];
 
     // The rows that a put of the current branch has replaced, so that the rest of it can't meet their stored values.
     private readonly HashSet<VisitedRow> _replaced = [];
@@ -63,10 +62,11 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>
     /// The total length of the rows that are partly changed. Every node stores each of them again in full.
     /// </summary>
-    public long RewrittenBytes => _visited.Values.Where(static row => row.IsChanged).Sum(static row => row.Length);
+    public long RewrittenBytes =>
+        _rowsNamedByKey.Values.Where(static row => row.IsChanged).Sum(static row => row.Length);
 
     /// <summary>The total length of the named rows that are read. Every node reads each of them in full.</summary>
-    public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length);
+    public long ReadBytes => _rowsNamedByKey.Values.Where(static row => row.IsRead).Sum(static row => row.Length);
 
     /// <summary>The length of the rows that conditions, gets and ranges read, as often as they read them.</summary>
     public long ExaminedBytes { get; private set; }
@@ -396,9 +396,9 @@ public sealed class TransactionWork(IRowReader rows)
     private VisitedRow GetOrAddRow(string table, ReadOnlyMemory<byte> key)
     {
         var name = (table, TextOf(key));
-        if (!_visited.TryGetValue(name, out var row))
+        if (!_rowsNamedByKey.TryGetValue(name, out var row))
         {
-            _visited[name] = row = new VisitedRow();
+            _rowsNamedByKey[name] = row = new VisitedRow();
         }
 
         return row;

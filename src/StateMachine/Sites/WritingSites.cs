@@ -19,8 +19,7 @@ internal sealed class WritingSites(IRowReader rows)
     private readonly bool _isSite =
         rows.Get(SystemTables.Sites, SharedRows.LocalSiteKey, rows.Position.Revision) is not null;
 
-    // For each table, what maps the origin of a write to the name of its site.
-    private readonly Dictionary<string, SiteNames> _names = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, SiteNames> _siteNamesByTable = new(StringComparer.Ordinal);
 
     /// <summary>The site whose write changed a row in a revision; null when its table was not shared then.</summary>
     public string? Of(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, long revision)
@@ -39,10 +38,10 @@ internal sealed class WritingSites(IRowReader rows)
             return null;
         }
 
-        if (!_names.TryGetValue(name, out var names))
+        if (!_siteNamesByTable.TryGetValue(name, out var names))
         {
             names = SiteNames.Read(rows, name);
-            _names[name] = names;
+            _siteNamesByTable[name] = names;
         }
 
         var after = SharedRecord.Read(stored.Value);

@@ -26,8 +26,7 @@ internal sealed class ChangeFilter
     /// </summary>
     private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers);
 
-    /// <summary>One bit for each kind of change that is wanted.</summary>
-    private readonly byte _operations;
+    private readonly byte _wantedOperationBits;
 
     /// <summary>Creates a filter for the changes that meet all conditions.</summary>
     /// <param name="table">The rows' table; null for every table.</param>
@@ -40,10 +39,10 @@ internal sealed class ChangeFilter
         Prefix = prefix ?? [];
         foreach (var operation in operations)
         {
-            _operations |= BitOf(operation);
+            _wantedOperationBits |= BitOf(operation);
         }
 
-        _operations = _operations == 0 ? byte.MaxValue : _operations;
+        _wantedOperationBits = _wantedOperationBits == 0 ? byte.MaxValue : _wantedOperationBits;
     }
 
     /// <summary>The rows' table; null for every table.</summary>
@@ -60,7 +59,7 @@ internal sealed class ChangeFilter
         Wants(operation) && WantsTable(table) && key.StartsWith(Prefix);
 
     /// <summary>Whether a change of this kind is wanted, if its row is.</summary>
-    public bool Wants(ChangeOperation operation) => (_operations & BitOf(operation)) != 0;
+    public bool Wants(ChangeOperation operation) => (_wantedOperationBits & BitOf(operation)) != 0;
 
     /// <summary>Whether a system table is left out of "every table".</summary>
     private bool IsHidden(ReadOnlySpan<byte> table) =>

@@ -19,13 +19,12 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     // Where the partly written event continues; null between two events.
     private IBufferWriter<byte>? _open;
 
-    // The output's byte count at which this slice is full.
-    private long _end;
+    private long _fullAtByteCount;
 
     /// <summary>Whether an event is partly written.</summary>
     public bool IsInsideTransaction => _open is not null;
 
-    public bool IsFull => _output.Written >= _end;
+    public bool IsFull => _output.Written >= _fullAtByteCount;
 
     public bool LacksMemory => _output.LacksMemory;
 
@@ -33,7 +32,7 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     public void Begin(IFeedOutput output)
     {
         _output = output;
-        _end = output.Written + SliceBytes;
+        _fullAtByteCount = output.Written + SliceBytes;
     }
 
     /// <summary>Writes a whole transaction that was rendered once for all readers.</summary>
@@ -64,7 +63,7 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
         _json.WriteChange(_open, change, (before, after));
 
         // A full slice normally ends between two events. Only an event that overruns it by another slice is split.
-        return _output.Written < _end + SliceBytes;
+        return _output.Written < _fullAtByteCount + SliceBytes;
     }
 
     public void EndTransaction()

@@ -13,8 +13,7 @@ internal sealed class EtcdPages(EtcdNodes nodes)
     private const long MaxRows = 5_000;
     private const long TargetBytes = 2 << 20;
 
-    // The number of rows to request with the next page.
-    private long _limit = 500;
+    private long _nextPageRows = 500;
 
     internal async Task<RangeResponse> ReadAsync(EtcdRange range, CancellationToken stop)
     {
@@ -24,7 +23,7 @@ internal sealed class EtcdPages(EtcdNodes nodes)
             {
                 Key = range.Start,
                 RangeEnd = range.End,
-                Limit = Volatile.Read(ref _limit),
+                Limit = Volatile.Read(ref _nextPageRows),
             };
             try
             {
@@ -37,7 +36,7 @@ internal sealed class EtcdPages(EtcdNodes nodes)
                     // Aim at the target size, but at most double the limit, because later rows may be larger.
                     var bytesPerRow = (page.CalculateSize() / page.Kvs.Count) + 1;
                     var nextLimit = Math.Min(TargetBytes / bytesPerRow, 2 * request.Limit);
-                    Volatile.Write(ref _limit, Math.Clamp(nextLimit, 1, MaxRows));
+                    Volatile.Write(ref _nextPageRows, Math.Clamp(nextLimit, 1, MaxRows));
                 }
 
                 return page;
@@ -45,7 +44,7 @@ internal sealed class EtcdPages(EtcdNodes nodes)
             catch (RpcException tooLong) when (tooLong.StatusCode == StatusCode.ResourceExhausted && request.Limit > 1)
             {
                 // The page exceeded gRPC's maximum message size. Retry with far fewer rows.
-                Volatile.Write(ref _limit, Math.Max(1, request.Limit / 8));
+                Volatile.Write(ref _nextPageRows, Math.Max(1, request.Limit / 8));
             }
         }
     }

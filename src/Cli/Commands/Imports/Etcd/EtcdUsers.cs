@@ -14,8 +14,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
 {
     private const string Root = "root";
 
-    /// <summary>The target's roles whose permissions match etcd's.</summary>
-    private readonly HashSet<string> _roles = [Root];
+    private readonly HashSet<string> _rolesMatchingEtcd = [Root];
 
     private readonly HashSet<string> _reported = [];
 
@@ -67,7 +66,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         var inTarget = await CallAsync(target, (auth, options) => auth.RoleGetAsync(named, options), stop);
         if (inTarget.Items.Except(inSource.Items).Any())
         {
-            _roles.Remove(role);
+            _rolesMatchingEtcd.Remove(role);
             ReportOnce(
                 $"The role '{RowText.Escaped(role)}' stays as it is: it has permissions here that it lacks in etcd."
             );
@@ -80,7 +79,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             _ = await CallAsync(target, (auth, options) => auth.RoleGrantPermissionAsync(grant, options), stop);
         }
 
-        _roles.Add(role);
+        _rolesMatchingEtcd.Add(role);
     }
 
     private async Task CopyUserAsync(string user, CancellationToken stop)
@@ -120,7 +119,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         var missingRoles = inSource.Where(role => role == Root ? !hasRoot : !inTarget.Contains(role));
         foreach (var role in missingRoles)
         {
-            if (!_roles.Contains(role))
+            if (!_rolesMatchingEtcd.Contains(role))
             {
                 ReportOnce(
                     $"The user '{displayName}' does not get the role '{RowText.Escaped(role)}', which was not copied."

@@ -28,18 +28,17 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
     private readonly List<RowChange> _changes = [];
     private long _revision;
 
-    // The bytes of keys and values in the current slice.
-    private long _read;
+    private long _bytesInSlice;
 
     public ChangeFilter Filter => new(name.Table, _prefix);
 
     /// <summary>Whether the slice has enough bytes. The cursor checks this between two transactions.</summary>
-    public bool IsFull => _read >= SliceBytes;
+    public bool IsFull => _bytesInSlice >= SliceBytes;
 
     /// <summary>Begins a slice. <c>OpenRoom</c> calls it before each read of its cursor.</summary>
     public RoomChanges Begin()
     {
-        _read = 0;
+        _bytesInSlice = 0;
         return this;
     }
 
@@ -60,7 +59,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
                 return false;
             }
 
-            _read = 0;
+            _bytesInSlice = 0;
             foreach (var row in view.Range(name.Table, rest, revision).TakeWhile(_ => !IsFull))
             {
                 apply(row.Revision, [Read(row.Key.Span, row)]);
@@ -95,7 +94,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
 
     private RowChange Read(ReadOnlySpan<byte> key, Row? row)
     {
-        _read += key.Length + (row?.Value.Length ?? 0);
+        _bytesInSlice += key.Length + (row?.Value.Length ?? 0);
         return new RowChange(Encoding.UTF8.GetString(key[_prefix.Length..]), row?.Value);
     }
 }

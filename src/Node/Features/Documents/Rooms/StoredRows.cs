@@ -50,8 +50,7 @@ internal sealed class StoredRows
     private UpdateOutline? _union;
     private int? _largest;
 
-    // The total size of the rows that are part of a fold.
-    private long _inFolds;
+    private long _bytesInFolds;
 
     public int Count => _rows.Count;
 
@@ -78,7 +77,7 @@ internal sealed class StoredRows
     /// rows, so the largest row counts too.
     /// </summary>
     public long FoldedBytes =>
-        Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
+        Math.Max(_bytesInFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
 
     /// <summary>The combined outline of all rows, without <c>Collected</c>. Adding a row changes it in place.</summary>
     public UpdateOutline Union => _union ??= UpdateOutline.Union([.. _rows.Values.Select(static row => row.Outline)]);
@@ -138,6 +137,6 @@ internal sealed class StoredRows
         Updates += sign * row.Updates;
         Ranges += sign * row.Outline.Ranges;
         Memory += sign * row.Memory;
-        _inFolds += row.IsFold ? sign * row.Size : 0;
+        _bytesInFolds += row.IsFold ? sign * row.Size : 0;
     }
 }

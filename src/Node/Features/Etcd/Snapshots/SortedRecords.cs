@@ -25,8 +25,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     // Where each record is in _memory. Sorting moves only these items.
     private readonly List<(long Number, int At, int Length)> _index = [];
 
-    // The offsets of each sorted run in the file.
-    private readonly List<(long Start, long End)> _runs = [];
+    private readonly List<(long Start, long End)> _runOffsetsInFile = [];
 
     // The records that are not in the file yet, and how many bytes of the buffer they fill.
     private byte[] _memory = [];
@@ -60,7 +59,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     /// <summary>Finishes sorting. No record may be added afterwards.</summary>
     public void Complete()
     {
-        if (_runs.Count == 0)
+        if (_runOffsetsInFile.Count == 0)
         {
             // All records fit in memory, so no file is needed.
             Sort();
@@ -77,7 +76,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     /// </summary>
     public IEnumerable<(long Number, ReadOnlyMemory<byte> Record)> Read()
     {
-        if (_runs.Count == 0)
+        if (_runOffsetsInFile.Count == 0)
         {
             foreach (var (number, at, length) in _index)
             {
@@ -89,9 +88,9 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
 
         // Merge the runs: the queue has each run's reader, ordered by its current record. No run is empty.
         var next = new PriorityQueue<RunReader, (long, int)>();
-        for (var at = 0; at < _runs.Count; at++)
+        for (var at = 0; at < _runOffsetsInFile.Count; at++)
         {
-            var run = new RunReader(_file!, _runs[at].Start, _runs[at].End, order: at);
+            var run = new RunReader(_file!, _runOffsetsInFile[at].Start, _runOffsetsInFile[at].End, order: at);
             run.Next();
             next.Enqueue(run, run.SortKey);
         }
@@ -164,7 +163,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
         }
 
         Write(buffer.AsSpan(0, filled));
-        _runs.Add((start, _length));
+        _runOffsetsInFile.Add((start, _length));
         _index.Clear();
         _used = 0;
     }

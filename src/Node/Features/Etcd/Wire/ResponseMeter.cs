@@ -38,8 +38,7 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     // The largest reservation that this caller can ever get; 0 until it is first needed.
     private long _largest;
 
-    // How often TryWaitAsync was called.
-    private int _waits;
+    private int _waitCount;
 
     public bool HasReservation => memory.Amount > 0;
 
@@ -73,7 +72,7 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// </summary>
     public void RestartWithin(long size)
     {
-        var hasWaited = _waits > 0;
+        var hasWaited = _waitCount > 0;
         memory.Resize(hasWaited ? Math.Min(memory.Amount, (size * _memoryFactor) + Step) : 0);
         _charged = 0;
     }
@@ -86,8 +85,8 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// <returns>False if it got none in time.</returns>
     public ValueTask<bool> TryWaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken stop)
     {
-        _waits++;
-        var amount = _waits > 2 ? Math.Max(_requested, Math.Min(2 * _requested, _largest)) : _requested;
+        _waitCount++;
+        var amount = _waitCount > 2 ? Math.Max(_requested, Math.Min(2 * _requested, _largest)) : _requested;
         LacksMemory = false;
         Release();
         return memory.TryResizeAsync(amount, timeout, time, stop);

@@ -22,8 +22,7 @@ internal sealed class ParkedLanes
     // For each lane, the position from which its events were skipped. A refill advances _reached instead of this.
     private readonly Dictionary<ulong, EventPosition> _from = [];
 
-    // The lanes that may have run empty.
-    private readonly HashSet<ulong> _candidates = [];
+    private readonly HashSet<ulong> _possiblyEmptyLanes = [];
 
     // The lanes that receive the second reader's events. They have all their events before _reached.
     private readonly HashSet<ulong> _refilling = [];
@@ -40,7 +39,7 @@ internal sealed class ParkedLanes
     /// <summary>Whether the second reader still has a lane to fill.</summary>
     public bool IsRefilling => _refilling.Count > 0;
 
-    public bool HasCandidates => _candidates.Count > 0;
+    public bool HasCandidates => _possiblyEmptyLanes.Count > 0;
 
     /// <summary>The first position that the second reader has not read.</summary>
     public EventPosition Reached => _reached;
@@ -64,7 +63,7 @@ internal sealed class ParkedLanes
         _ = _waiting.Add((from, lane));
         _ = _refilling.Remove(lane);
         // A lane from saved progress may be empty already.
-        _ = _candidates.Add(lane);
+        _ = _possiblyEmptyLanes.Add(lane);
     }
 
     /// <summary>
@@ -85,7 +84,7 @@ internal sealed class ParkedLanes
     {
         if (_from.ContainsKey(lane))
         {
-            _ = _candidates.Add(lane);
+            _ = _possiblyEmptyLanes.Add(lane);
         }
     }
 
@@ -93,13 +92,13 @@ internal sealed class ParkedLanes
     /// <returns>Where the second reader begins; null when no lane needs it.</returns>
     public EventPosition? BeginRefill(Func<ulong, bool> isEmpty)
     {
-        foreach (var lane in _candidates.Where(lane => _from.ContainsKey(lane) && isEmpty(lane)))
+        foreach (var lane in _possiblyEmptyLanes.Where(lane => _from.ContainsKey(lane) && isEmpty(lane)))
         {
             StopWaiting(lane);
             _ = _refilling.Add(lane);
         }
 
-        _candidates.Clear();
+        _possiblyEmptyLanes.Clear();
         if (_refilling.Count == 0)
         {
             return null;

@@ -11,8 +11,7 @@ internal sealed class ReceiverBackoff
     // After this many doublings every pause is at its maximum, so the count stops.
     private const int MaxCountedPauses = 16;
 
-    // How many pauses have followed each other without a success.
-    private int _pauses;
+    private int _consecutivePauses;
 
     /// <summary>No request begins before this time.</summary>
     public long Until { get; private set; }
@@ -35,12 +34,12 @@ internal sealed class ReceiverBackoff
     public void OnOverload(long now) => Pause(now, firstMs: 100, maxMs: 2000);
 
     /// <summary>Resets the backoff. A running pause continues, because this request was sent before it.</summary>
-    public void OnSuccess() => _pauses = 0;
+    public void OnSuccess() => _consecutivePauses = 0;
 
     /// <summary>Resets the backoff and ends a running pause, when the subscription is resumed.</summary>
     public void Clear()
     {
-        _pauses = 0;
+        _consecutivePauses = 0;
         Until = 0;
     }
 
@@ -49,9 +48,13 @@ internal sealed class ReceiverBackoff
         // The requests that were open together fail together, and count once.
         if (now >= Until)
         {
-            var pause = Backoff.Of(_pauses, TimeSpan.FromMilliseconds(firstMs), TimeSpan.FromMilliseconds(maxMs));
+            var pause = Backoff.Of(
+                _consecutivePauses,
+                TimeSpan.FromMilliseconds(firstMs),
+                TimeSpan.FromMilliseconds(maxMs)
+            );
             Until = now + (long)pause.TotalMilliseconds;
-            _pauses = Math.Min(_pauses + 1, MaxCountedPauses);
+            _consecutivePauses = Math.Min(_consecutivePauses + 1, MaxCountedPauses);
         }
     }
 }
