@@ -1,4 +1,5 @@
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
@@ -15,16 +16,48 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </list>
 /// </summary>
 /// <remarks>
-/// A table is followed once its initial copy is complete: the link then applies its changes. A fault in one table, such
-/// as definitions that don't fit, must not stop the others. If the table is not followed, the fault is only reported.
-/// If it is, the link is about to skip its changes. So it first stores that it no longer follows the table, and reports
-/// the fault on its retry. Once the fault has ended, the table is copied again.
+/// A fault in one table, such as definitions that don't fit, must not stop the others. What it costs depends on the
+/// table's <see cref="CopyState"/>, and each <see cref="Outcome"/> says what the link does next.
 /// </remarks>
 internal sealed class DefinitionSync(LocalSite local)
 {
     private readonly RemoteDefinitions _remoteDefinitions = new();
     private readonly LineageTracker _lineages = new(local);
     private readonly DefinitionChooser _chooser = new(local);
+
+    /// <summary>
+    /// How the record of a table's initial copy fits the sharings that the two sites have now. Each time a site starts
+    /// to share a table, it draws an id for that sharing, its base.
+    /// </summary>
+    private enum CopyState
+    {
+        /// <summary>The other site's current sharing was never copied.</summary>
+        Missing,
+
+        /// <summary>The copy joins both current sharings, so the link applies the table's changes.</summary>
+        Followed,
+
+        /// <summary>It was copied, but the link has stopped following it, or the local sharing has ended.</summary>
+        Unfollowed,
+    }
+
+    private enum Outcome
+    {
+        /// <summary>The table can be replicated.</summary>
+        Linked,
+
+        /// <summary>This site does not share the table with the other one.</summary>
+        Ignored,
+
+        /// <summary>A table that is not followed has a fault, which is only reported.</summary>
+        Waiting,
+
+        /// <summary>
+        /// A followed table has a fault, and the link is about to skip its changes. So it first stores that it no
+        /// longer follows the table, which is then <see cref="Waiting"/>. After the fault, it is copied again.
+        /// </summary>
+        Interrupted,
+    }
 
     /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
     /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
@@ -46,19 +79,19 @@ internal sealed class DefinitionSync(LocalSite local)
         foreach (var advertised in head.Tables)
         {
             var copy = copies.GetValueOrDefault(advertised.Name);
-            try
+            var result = await ReconcileTableAsync(self, site, head, advertised, copy, stop);
+            switch (result.Outcome)
             {
-                var (linked, fault) = await ReconcileTableAsync(self, site, head, advertised, copy, stop);
-                problem ??= fault;
-                if (linked is not null)
-                {
-                    tables.Add(linked);
-                }
-            }
-            catch (LinkException fault) when (ConcernsOneTable(fault) && copy is not null)
-            {
-                // The fault is in a followed table. Silenced marks its entry as no longer followed.
-                stillCopied = stillCopied.Replace(copy, copy.Silenced());
+                case Outcome.Linked:
+                    tables.Add(result.Table!);
+                    break;
+                case Outcome.Waiting:
+                    problem ??= result.Fault;
+                    break;
+                case Outcome.Interrupted:
+                    Expect.That(copy is not null, "a followed table was copied");
+                    stillCopied = stillCopied.Replace(copy, copy.Silenced());
+                    break;
             }
         }
 
@@ -84,13 +117,9 @@ internal sealed class DefinitionSync(LocalSite local)
         }
     }
 
-    /// <summary>
-    /// Runs the four steps for one table. <c>copy</c> is the record of its earlier initial copy from the site, if any.
-    /// The two catch clauses return the fault of a table that is not followed, and let that of a followed one escape.
-    /// </summary>
-    /// <returns>The table if it can be replicated, or else why it can't start; neither if it is ignored.</returns>
-    /// <exception cref="LinkException">The table is followed, and can't be replicated any longer.</exception>
-    private async ValueTask<(LinkedTable? Table, LinkException? Problem)> ReconcileTableAsync(
+    /// <summary>Runs the four steps for one table.</summary>
+    /// <param name="copy">The record of its earlier initial copy from the site, if any.</param>
+    private async ValueTask<Result> ReconcileTableAsync(
         OwnSite self,
         SiteRow site,
         PageHead head,
@@ -102,38 +131,28 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // Each time a site starts to share a table, it draws an id for that sharing, its Base. The table is followed if
-        // the copy has the current ids of both sites. The other site's is known only after step 1.
-        var wasCopiedIntoLocalSharing = WasCopiedIntoCurrentSharing(copy, localTable);
-
-        // 1. Parse the definition.
-        TableDefinition remote;
+        // Until the definition is parsed, the other site counts as having the sharing that was copied.
+        var state = StateOf(copy, localTable, copy?.RemoteBase);
         try
         {
-            remote = _remoteDefinitions.Parse(advertised, self.Name, site.Name);
-        }
-        catch (LinkException fault) when (ConcernsOneTable(fault) && !wasCopiedIntoLocalSharing)
-        {
-            return (Table: null, Problem: fault);
-        }
+            // 1. Parse the definition.
+            var remote = _remoteDefinitions.Parse(advertised, self.Name, site.Name);
+            state = StateOf(copy, localTable, remote.Sharing.Base);
 
-        // 2. Ignore the table if this site does not want it.
-        var wasCopiedFromRemoteSharing = copy?.RemoteBase == remote.Sharing.Base;
-        if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
-        {
-            return (Table: null, Problem: null);
-        }
+            // 2. Ignore the table if this site does not want it.
+            if (IsIgnored(localTable, site.Name, state))
+            {
+                return new Result(Outcome.Ignored);
+            }
 
-        var isFollowed = wasCopiedIntoLocalSharing && wasCopiedFromRemoteSharing;
-        try
-        {
             // 3. Check that the two are the same table. A followed one has passed this check before its copy.
+            var isFollowed = state == CopyState.Followed;
             var (whyKeptApart, isJoining) = isFollowed
                 ? default
                 : _lineages.Check(advertised, remote, localTable?.Definition, copy, site, self.Name);
             if (whyKeptApart is not null)
             {
-                return (Table: null, Problem: new LinkException(LinkReason.Definition, whyKeptApart));
+                return new Result(Outcome.Waiting, Fault: new LinkException(LinkReason.Definition, whyKeptApart));
             }
 
             // 4. Create or update the local table. A newly shared one that "is joining" accepts the other's owner.
@@ -145,15 +164,15 @@ internal sealed class DefinitionSync(LocalSite local)
             // A client may just have dropped the table, or removed that site from it.
             if (localTable?.Definition.Sites.Contains(site.Name) != true)
             {
-                return (Table: null, Problem: null);
+                return new Result(Outcome.Ignored);
             }
 
             var linked = new LinkedTable(localTable, remote, advertised);
-            return (await RecordMergeAsync(linked, isFollowed, self, stop), Problem: null);
+            return new Result(Outcome.Linked, await RecordMergeAsync(linked, isFollowed, self, stop));
         }
-        catch (LinkException fault) when (ConcernsOneTable(fault) && !isFollowed)
+        catch (LinkException fault) when (ConcernsOneTable(fault))
         {
-            return (Table: null, Problem: fault);
+            return new Result(state == CopyState.Followed ? Outcome.Interrupted : Outcome.Waiting, Fault: fault);
         }
     }
 
@@ -171,12 +190,10 @@ internal sealed class DefinitionSync(LocalSite local)
             ? ValueTask.FromResult(table)
             : _lineages.RecordMergeAsync(table, isFollowed, self.Name, stop);
 
-    /// <summary>
-    /// Whether the local table still has the sharing into which a copy was made. <c>LocalBase</c> is the id (base) of
-    /// that sharing, or 0 once the link has stopped following the table.
-    /// </summary>
-    private static bool WasCopiedIntoCurrentSharing(CopiedTable? copy, Table? localTable) =>
-        copy is { LocalBase: not 0 } && copy.LocalBase == localTable?.Definition.Sharing.Base;
+    private static CopyState StateOf(CopiedTable? copy, Table? localTable, ulong? remoteBase) =>
+        copy is null || copy.RemoteBase != remoteBase ? CopyState.Missing
+        : copy.LocalBase != 0 && copy.LocalBase == localTable?.Definition.Sharing.Base ? CopyState.Followed
+        : CopyState.Unfollowed;
 
     /// <summary>Whether a fault only says that a definition does not fit, or needs a later release.</summary>
     private static bool ConcernsOneTable(LinkException fault) =>
@@ -191,7 +208,7 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>Whether the other site advertises a table that this site has chosen not to share with it.</summary>
-    private static bool IsIgnored(Table? localTable, string remoteSite, bool wasCopiedFromRemoteSharing)
+    private static bool IsIgnored(Table? localTable, string remoteSite, CopyState state)
     {
         if (localTable is { Definition.Sites: { IsEmpty: false } sites })
         {
@@ -201,7 +218,7 @@ internal sealed class DefinitionSync(LocalSite local)
 
         // The table is not shared here. If it was once copied from this very sharing, this site has left it, and must
         // not create it again just because the other site has not noticed yet.
-        return wasCopiedFromRemoteSharing;
+        return state != CopyState.Missing;
     }
 
     /// <summary>
@@ -228,4 +245,6 @@ internal sealed class DefinitionSync(LocalSite local)
                     + "in docs/operate/site-recovery.md"
             );
     }
+
+    private readonly record struct Result(Outcome Outcome, LinkedTable? Table = null, LinkException? Fault = null);
 }

@@ -167,6 +167,6 @@ internal static class EarlyExpiries
 
         // A compacted revision has no known Raft term. LeaderSince is what this node had applied when it became the
         // leader. That is less exact, because a new leader still applies entries of earlier terms.
-        return revision <= local.LeaderSince();
+        return revision <= local.LeaderSince;
     }
 }

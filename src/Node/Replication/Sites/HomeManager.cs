@@ -41,7 +41,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
 
     /// <summary>
     /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
-    /// up with all others. <c>SiteService</c> calls this at every poll on the leader.
+    /// up with all others. <c>SiteLeader</c> calls this at every poll on the leader.
     /// </summary>
     public async Task UnblockAndTakeOverAsync(CancellationToken stop)
     {

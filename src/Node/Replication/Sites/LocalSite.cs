@@ -41,7 +41,7 @@ internal sealed partial record LocalSite(
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
     /// <summary>The revision that this node had applied when it became the leader.</summary>
-    public Func<long> LeaderSince { get; init; } = static () => 0;
+    public long LeaderSince { get; init; }
 
     /// <summary>Makes the leader advance the failovers now, instead of at its next poll.</summary>
     public Action Wake { get; init; } = static () => { };

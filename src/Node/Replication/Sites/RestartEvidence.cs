@@ -11,41 +11,49 @@ namespace RaftCluster.Node.Replication.Sites;
 /// complete restart.
 /// </summary>
 /// <remarks>
-/// Either of two things shows that the origin is chosen already:
-/// <list type="number">
-/// <item>A leader that this node has seen alive has written the site's own row. That serves an idle cluster.</item>
-/// <item>The node has applied a write that is newer than its own start. In a rolling restart that comes soon, because
-/// the leader goes on writing. After a complete restart, clients can't write before the leader has chosen.</item>
-/// </list>
 /// A timeline is the range of revisions that one leader has written in one <c>Term</c>, from the revision <c>First</c>
 /// on. The <c>Id</c> 0 means that there is no timeline.
 /// </remarks>
-internal sealed class RestartEvidence(LocalSite local)
+/// <param name="startTime">The cluster's clock when this node started.</param>
+/// <param name="startRevision">The revision that it had applied then.</param>
+internal sealed class RestartEvidence(long startTime, long startRevision)
 {
-    // The cluster's clock and the applied revision when this node started.
-    private readonly long _startTime = local.Now;
-    private readonly long _startRevision = local.Store.Applied.Revision;
+    // No term reaches it.
+    private const long NoLeaderSeen = long.MaxValue;
 
-    /// <summary>
-    /// A term whose leader this node has seen alive since its start. No complete restart can have followed a write of
-    /// this term or a later one. Until a leader is seen, it is <c>long.MaxValue</c>, which no term reaches.
-    /// </summary>
-    private long _liveTerm = long.MaxValue;
+    private long _liveTerm = NoLeaderSeen;
 
-    /// <summary>Waits until a leader is confirmed, and records its term as evidence.</summary>
-    public async Task FindLiveLeaderAsync(CancellationToken stop)
+    /// <summary>What shows that some leader has chosen the origin for the time since this node's start.</summary>
+    public enum Kind
     {
-        if (await local.Consensus.ConfirmLeadershipAsync(stop) is not null)
-        {
-            Volatile.Write(ref _liveTerm, local.Consensus.Leadership.Term);
-        }
+        /// <summary>Nothing does, so the complete cluster may have restarted.</summary>
+        None,
+
+        /// <summary>
+        /// A leader that this node has seen alive has written the site's own row. That serves an idle cluster.
+        /// </summary>
+        OwnRowOfLiveLeader,
+
+        /// <summary>
+        /// The node has applied a write that is newer than its own start. In a rolling restart that comes soon, because
+        /// the leader goes on writing. After a complete restart, clients can't write before the leader has chosen.
+        /// </summary>
+        WriteSinceStart,
     }
 
-    /// <summary>Whether some leader has already chosen the origin for the time since this node's start.</summary>
-    public bool HasClusterContinued(IRowReader rows)
+    /// <summary>
+    /// Records that a majority has confirmed a leader since this node's start. No complete restart can have followed a
+    /// write of its term or a later one.
+    /// </summary>
+    public void OnLeaderConfirmed(long term) => Volatile.Write(ref _liveTerm, term);
+
+    /// <param name="ledTerm">The term in which this node leads; 0 if it does not.</param>
+    public Kind Find(IRowReader rows, long ledTerm)
     {
         var ownRowRevision = rows.Get(SystemTables.Sites, OwnSite.Key, rows.Position.Revision)?.Revision ?? 0;
-        return IsOfLiveLeader(rows, ownRowRevision) || IsAfterStart(rows, LastWriteThatCounts(rows, ownRowRevision));
+        return IsOfLiveLeader(rows, ownRowRevision) ? Kind.OwnRowOfLiveLeader
+            : IsAfterStart(rows, LastWriteThatCounts(rows, ownRowRevision, ledTerm)) ? Kind.WriteSinceStart
+            : Kind.None;
     }
 
     /// <summary>Whether a leader that was alive after this node's start has written a revision.</summary>
@@ -56,12 +64,12 @@ internal sealed class RestartEvidence(LocalSite local)
     }
 
     /// <summary>
-    /// The newest revision that can serve as evidence of the second kind. Any write of another leader counts, because
-    /// that leader sees to the origin itself.
+    /// The newest revision that can serve as <see cref="Kind.WriteSinceStart"/>. Any write of another leader counts,
+    /// because that leader sees to the origin itself.
     /// </summary>
-    private long LastWriteThatCounts(IRowReader rows, long ownRowRevision)
+    private static long LastWriteThatCounts(IRowReader rows, long ownRowRevision, long ledTerm)
     {
-        if (rows.Timelines.Last is { Id: not 0 } own && own.Term == local.Consensus.LedTerm)
+        if (rows.Timelines.Last is { Id: not 0 } own && own.Term == ledTerm)
         {
             // This node leads, and its background jobs may have written before it has chosen an origin. So of its own
             // writes, only one of the site's own row counts.
@@ -77,5 +85,5 @@ internal sealed class RestartEvidence(LocalSite local)
     /// applies older entries from its log.
     /// </summary>
     private bool IsAfterStart(IRowReader rows, long revision) =>
-        revision > _startRevision && LinkPosition.Of(rows, revision)?.Time > _startTime;
+        revision > startRevision && LinkPosition.Of(rows, revision)?.Time > startTime;
 }

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Keeps the row <see cref="OwnSite"/> up to date, which says who this cluster is among the sites that share tables. On
-/// the leader, <c>SiteService</c> polls it for two things: an id for a new or restored site, and the newest format of
+/// the leader, <c>SiteLeader</c> polls it for two things: an id for a new or restored site, and the newest format of
 /// pages (replication responses) that the cluster accepts after an upgrade.
 /// </summary>
 /// <remarks>

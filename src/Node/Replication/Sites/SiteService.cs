@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Configuration;
@@ -8,12 +6,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The service behind shared tables. On the leader it maintains this site's identity, runs a <see cref="SiteLink"/>
-/// that pulls the changes of each other site, and cleans up: old tombstones, versions that lost a conflict, and rows on
-/// a lease that no site will end. In a cluster that shares nothing, it only polls.
+/// The service behind shared tables, as requests use it on every node. While this node leads, its
+/// <see cref="SiteLeader"/> does the work. In a cluster that shares nothing, that only polls.
 /// </summary>
-/// <remarks>This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops.</remarks>
-internal sealed partial class SiteService : IAsyncDisposable
+internal sealed class SiteService : IAsyncDisposable
 {
     /// <summary>
     /// How long <see cref="GetClaimAsync"/> waits for <see cref="HasIdentity"/>. It is short, because a follower of an
@@ -21,48 +17,44 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
 
+    private readonly CancellationTokenSource _stop = new();
     private readonly LocalSite _local;
     private readonly SiteIdentity _identity;
-    private readonly NodeOptions _options;
-    private readonly ILogger _log;
-    private readonly CancellationTokenSource _stop = new();
-    private readonly SemaphoreSlim _wake = new(0);
-    private readonly ConcurrentDictionary<string, (SiteLink Link, CancellationTokenSource Stop, Task Run)> _links = new(
-        StringComparer.Ordinal
-    );
-
-    /// <summary>For each site, the number (round) of the last comparison that an operator has requested.</summary>
-    private readonly ConcurrentDictionary<string, long> _requestedRounds = new(StringComparer.Ordinal);
-
-    /// <summary>Unblocks writes to the rows whose home this site is, once it has caught up after a restore.</summary>
-    private readonly HomeManager _homes;
-
-    /// <summary>Stamps writes with a temporary origin after a restart, in case the disks were rolled back.</summary>
     private readonly SpareOrigin _origin;
-
+    private readonly SiteLinks _links;
+    private readonly FailoverDriver _failovers;
+    private readonly SiteLeader _leader;
     private readonly Task _run;
 
-    /// <param name="local">This cluster.</param>
-    /// <param name="log">Where the state of the links is reported.</param>
     public SiteService(LocalSite local, NodeOptions options, ILogger log)
     {
-        // The links and jobs get two things that only this service knows: which tables each site has advertised, and
-        // the revision at which this node became the leader.
-        _local = local with
-        {
-            AdvertisedBy = AdvertisedBy,
-            Wake = Wake,
-            LeaderSince = () => Volatile.Read(ref _leaderSince),
-        };
-        _options = options;
-        _log = log;
-        _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
+        BacklogLimit = options.SiteBacklog;
         Client = new SiteClient(options, local.Time);
+        _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
+        _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
+        _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
         Claims = new SiteClaims(local, Client, _stop.Token);
-        Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log) { HasCopy = Claims.HasRejectedCopyOf };
+        Warnings = new SiteWarnings(local, LinkOf, BacklogLimit, log) { HasCopy = Claims.HasRejectedCopyOf };
         _identity = new SiteIdentity(local, options);
-        _homes = new HomeManager(local, CaughtUpHeadOf);
-        _run = WhileLeading.RunAsync("sites", local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
+        _failovers = new FailoverDriver(_local, LinkOf, log);
+        _leader = new SiteLeader(
+            _local,
+            _identity,
+            _origin,
+            _links,
+            _failovers,
+            Warnings,
+            BacklogLimit,
+            log,
+            _stop.Token
+        );
+        _run = WhileLeading.RunAsync(
+            "sites",
+            local.Consensus,
+            (_, leadershipEnded) => _leader.LeadAsync(leadershipEnded),
+            local.Consensus.Fail,
+            _stop.Token
+        );
         BackgroundTasks.StartJob("first leader of a site", () => _origin.FindLiveLeaderAsync(_stop.Token));
     }
 
@@ -80,7 +72,7 @@ internal sealed partial class SiteService : IAsyncDisposable
     public TableLists SentTableLists { get; } = new();
 
     /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
-    public TimeSpan BacklogLimit => _options.SiteBacklog;
+    public TimeSpan BacklogLimit { get; }
 
     /// <summary>Whether this node is the leader, and so runs the links.</summary>
     public bool IsLeader => _local.Consensus.LedTerm != 0;
@@ -128,14 +120,7 @@ internal sealed partial class SiteService : IAsyncDisposable
     }
 
     /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
-    public void Wake()
-    {
-        // One pending wake-up is enough. After the stop the semaphore may be disposed.
-        if (_wake.CurrentCount == 0 && !_stop.IsCancellationRequested)
-        {
-            _wake.Release();
-        }
-    }
+    public void Wake() => _leader.Wake();
 
     /// <summary>Starts a new comparison of the rows of this site and another one.</summary>
     /// <returns>False when there is no such site.</returns>
@@ -147,13 +132,17 @@ internal sealed partial class SiteService : IAsyncDisposable
         }
 
         // Comparisons are numbered. Round is the last that this site has started, and RemoteRound the other site's.
-        // The link polls _requestedRounds, and starts a comparison when it finds a higher number there.
-        _requestedRounds[name] = Math.Max(known.Row.Round, known.Link.RemoteRound) + 1;
+        _links.RequestRound(name, Math.Max(known.Row.Round, known.Link.RemoteRound) + 1);
         return true;
     }
 
     /// <summary>The state of the link to a site; null when this node runs none.</summary>
-    public LinkState? LinkOf(string site) => _links.TryGetValue(site, out var link) ? link.Link.State : null;
+    public LinkState? LinkOf(string site) => _links.StateOf(site);
+
+    /// <summary>Why clients should avoid this site; null if it is fit. Only the leader knows.</summary>
+    public string? WhyUnfit(IRowReader rows) => new SiteFitness(_local, LinkOf).WhyUnfit(rows);
+
+    public List<FailoverStatus> GetFailovers(IRowReader rows) => _failovers.GetStatuses(rows);
 
     public List<SiteStatus> GetStatuses(IRowReader rows)
     {
@@ -167,7 +156,7 @@ internal sealed partial class SiteService : IAsyncDisposable
             // A requested comparison shows as started at once, before the link has stored its round.
             var withRound = site with
             {
-                Round = Math.Max(site.Round, _requestedRounds.GetValueOrDefault(site.Name)),
+                Round = Math.Max(site.Round, _links.RequestedRoundOf(site.Name)),
             };
             // The revision of this site up to which the other has the changes. What the link last received is newer
             // than the stored value, but is null before the first response.
@@ -192,21 +181,7 @@ internal sealed partial class SiteService : IAsyncDisposable
         await _stop.CancelAsync();
         await _run;
         Client.Dispose();
-        _wake.Dispose();
+        _leader.Dispose();
         _stop.Dispose();
     }
-
-    /// <summary>
-    /// The head of the last page that reached a site's newest revision; null for none. All that the site had written by
-    /// then is here.
-    /// </summary>
-    private PageHead? CaughtUpHeadOf(string site) => LinkOf(site)?.CaughtUpHead;
-
-    /// <summary>
-    /// The tables that a site last advertised as shared with this one; null before its first response.
-    /// </summary>
-    private ImmutableArray<AdvertisedTable>? AdvertisedBy(string site) =>
-        _links.TryGetValue(site, out var link) && link.Link.State is { LastResponseAt: not null } state
-            ? state.AdvertisedTables
-            : null;
 }

@@ -22,15 +22,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The site's own row (<see cref="OwnSite"/>) has the <c>Origin</c> in use, the <c>UsualOrigin</c>, and the revision of
 /// the switch, <c>SpareSince</c>. At each poll the leader calls <see cref="AcquireAsync"/>, <see cref="ReleaseAsync"/>
 /// and <see cref="ShowChoiceAsync"/>, in that order. Writes wait for <see cref="IsSafe"/> on every node, which passes
-/// through these states once after its start:
+/// through the <see cref="Stage"/>s once after its start.
 /// </para>
-/// <code>
-/// undecided  Writes wait. This ends when the node finds that a leader has chosen the origin (RestartEvidence), or
-///            when it leads and chooses one itself.
-/// switched   Only on a leader that has chosen a spare origin. Writes wait a moment for the other sites. If those
-///            respond, the site has its lost writes and its usual origin back before any client writes.
-/// decided    Writes pass (WritesMayPass), under whichever origin the site's row names.
-/// </code>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
@@ -44,7 +37,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(2);
 
     private readonly TaskCompletionSource _writesMayPass = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly RestartEvidence _restart = new(local);
+    private readonly RestartEvidence _restart = new(local.Now, local.Store.Applied.Revision);
 
     /// <summary>The timestamp at which this node switched to the spare origin; null if it has not.</summary>
     private long? _switchedAt;
@@ -52,11 +45,32 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>The last term in which <see cref="ShowChoiceAsync"/> has rewritten the row.</summary>
     private long _choiceShownInTerm;
 
-    /// <summary>Completes when this node reaches the state "decided".</summary>
+    private enum Stage
+    {
+        /// <summary>
+        /// Writes wait. This ends when the node finds that a leader has chosen the origin, or when it leads and chooses
+        /// one itself.
+        /// </summary>
+        Undecided,
+
+        /// <summary>
+        /// This node has chosen a spare origin as the leader. Writes wait a moment for the other sites. If those
+        /// respond, the site has its lost writes and its usual origin back before any client writes.
+        /// </summary>
+        Switched,
+
+        /// <summary>Writes pass, under whichever origin the site's row names. This stage is final.</summary>
+        Decided,
+    }
+
     public Task WritesMayPass => _writesMayPass.Task;
 
-    /// <summary>Whether this node is in the state "switched".</summary>
-    public bool IsWaitingForSites => _switchedAt is not null && !WritesMayPass.IsCompleted;
+    public bool IsWaitingForSites => Current == Stage.Switched;
+
+    private Stage Current =>
+        WritesMayPass.IsCompleted ? Stage.Decided
+        : _switchedAt is null ? Stage.Undecided
+        : Stage.Switched;
 
     /// <summary>
     /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
@@ -67,18 +81,18 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>Whether clients may write, because the origin for the time since this start is chosen.</summary>
     public bool IsSafe()
     {
-        if (WritesMayPass.IsCompleted || !IsSupported)
+        if (Current == Stage.Decided || !IsSupported)
         {
             return true;
         }
 
         using var rows = local.Store.Read();
 
-        // A leader changes its state in AcquireAsync. LedTerm is 0 on a node that does not lead.
+        // A leader changes its stage in AcquireAsync. LedTerm is 0 on a node that does not lead.
         var isLeader = local.Consensus.LedTerm != 0;
-        if (!isLeader && _restart.HasClusterContinued(rows))
+        if (!isLeader && HasClusterContinued(rows))
         {
-            _ = _writesMayPass.TrySetResult();
+            BecomeDecided();
             return true;
         }
 
@@ -90,17 +104,17 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
     public async Task AcquireAsync(CancellationToken stop)
     {
-        if (WritesMayPass.IsCompleted)
+        if (Current == Stage.Decided)
         {
             return;
         }
 
-        // In the state "switched", only the timeout is left to check.
+        // Once it has switched, only the timeout is left to check.
         if (_switchedAt is { } switchedAt)
         {
             if (local.Time.GetElapsedTime(switchedAt) >= _maxWait)
             {
-                _ = _writesMayPass.TrySetResult();
+                BecomeDecided();
             }
 
             return;
@@ -108,7 +122,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
         if (!IsSupported)
         {
-            _ = _writesMayPass.TrySetResult();
+            BecomeDecided();
             return;
         }
 
@@ -117,7 +131,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
         if (BuildSwitchToSpare() is not { } switchToSpare)
         {
-            _ = _writesMayPass.TrySetResult();
+            BecomeDecided();
             return;
         }
 
@@ -127,7 +141,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         }
 
         await local.WriteOriginAsync(switchToSpare, stop);
-        _switchedAt = local.Time.GetTimestamp();
+        BecomeSwitched();
     }
 
     /// <summary>
@@ -146,7 +160,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
         if (endsWait)
         {
-            _ = _writesMayPass.TrySetResult();
+            BecomeDecided();
         }
     }
 
@@ -169,8 +183,24 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// Runs once at the start. It finds the current leader's term, by which this node recognizes the write of that
     /// leader's <see cref="ShowChoiceAsync"/>.
     /// </summary>
-    public Task FindLiveLeaderAsync(CancellationToken stop) =>
-        blocksHomes ? _restart.FindLiveLeaderAsync(stop) : Task.CompletedTask;
+    public async Task FindLiveLeaderAsync(CancellationToken stop)
+    {
+        if (blocksHomes && await local.Consensus.ConfirmLeadershipAsync(stop) is not null)
+        {
+            _restart.OnLeaderConfirmed(local.Consensus.Leadership.Term);
+        }
+    }
+
+    private void BecomeSwitched()
+    {
+        Expect.That(_switchedAt is null, "a node switches to a spare origin once after its start");
+        _switchedAt = local.Time.GetTimestamp();
+    }
+
+    private void BecomeDecided() => _writesMayPass.TrySetResult();
+
+    private bool HasClusterContinued(IRowReader rows) =>
+        _restart.Find(rows, local.Consensus.LedTerm) != RestartEvidence.Kind.None;
 
     private Transaction? BuildRewriteOfOwnRow()
     {
@@ -186,7 +216,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     {
         using var rows = local.Store.Read();
         var (self, others) = SiteRow.ReadAll(rows);
-        if (self is null || _restart.HasClusterContinued(rows))
+        if (self is null || HasClusterContinued(rows))
         {
             return null;
         }

@@ -6,15 +6,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Waits">Why its phase does not advance now; null if nothing holds it.</param>
 internal sealed record FailoverStatus(SiteFailover Failover, string? Waits);
 
-/// <content>The leader takes the steps that <see cref="FailoverSteps"/> decides.</content>
-internal sealed partial class SiteService
+/// <summary>Takes the steps that <see cref="FailoverSteps"/> decides, on the leader.</summary>
+internal sealed partial class FailoverDriver(LocalSite local, Func<string, LinkState?> linkOf, ILogger log)
 {
     private HashSet<SiteFailover> _loggedFailovers = [];
 
-    /// <summary>Why clients should avoid this site; null if it is fit. Only the leader knows.</summary>
-    public string? WhyUnfit(IRowReader rows) => new SiteFitness(_local, LinkOf).WhyUnfit(rows);
-
-    public List<FailoverStatus> GetFailovers(IRowReader rows) =>
+    public List<FailoverStatus> GetStatuses(IRowReader rows) =>
         [
             .. DecideSteps(rows, KnownFailovers.Read(rows))
                 .Select(static one => new FailoverStatus(one.Failover, one.Step.Waits)),
@@ -30,15 +27,15 @@ internal sealed partial class SiteService
             [
                 .. known
                     .All.Where(static one => one.Phase != FailoverPhase.Ended)
-                    .Select(one => (one, self, new FailoverSteps(_local, rows, one, self, LinkOf).Decide())),
+                    .Select(one => (one, self, new FailoverSteps(local, rows, one, self, linkOf).Decide())),
             ];
 
     /// <summary>Takes one step, and has the next poll come at once if there was one.</summary>
-    private async Task AdvanceFailoversAsync(CancellationToken leadershipEnded)
+    public async Task AdvanceAsync(CancellationToken leadershipEnded)
     {
         KnownFailovers known;
         List<(SiteFailover, string, FailoverStep)> steps;
-        using (var rows = _local.Store.Read())
+        using (var rows = local.Store.Read())
         {
             known = KnownFailovers.Read(rows);
             steps = DecideSteps(rows, known);
@@ -49,16 +46,16 @@ internal sealed partial class SiteService
         {
             foreach (var (failover, self, step) in steps)
             {
-                var hasMoved = await _local.MoveHomesAsync(self, known, step.Moves, leadershipEnded);
+                var hasMoved = await local.MoveHomesAsync(self, known, step.Moves, leadershipEnded);
                 if (step.Phase != failover.Phase)
                 {
-                    var advanced = _local.ReadFailovers().With(self, failover with { Phase = step.Phase });
-                    await _local.StoreAsync(advanced, leadershipEnded);
+                    var advanced = local.ReadFailovers().With(self, failover with { Phase = step.Phase });
+                    await local.StoreAsync(advanced, leadershipEnded);
                 }
 
                 if (hasMoved || step.Phase != failover.Phase)
                 {
-                    Wake();
+                    local.Wake();
                     return;
                 }
             }
@@ -68,7 +65,7 @@ internal sealed partial class SiteService
         catch (LinkException changed) when (changed.Reason == LinkReason.Starting)
         {
             // A link or a client has changed what the step was decided by.
-            Wake();
+            local.Wake();
         }
     }
 
@@ -78,17 +75,17 @@ internal sealed partial class SiteService
         {
             string self;
             IEnumerable<HomeMove>? moves;
-            using (var rows = _local.Store.Read())
+            using (var rows = local.Store.Read())
             {
                 self = OwnSite.Read(rows)!.Name;
-                moves = new FailoverSteps(_local, rows, failover, self, LinkOf).FindLeftovers();
+                moves = new FailoverSteps(local, rows, failover, self, linkOf).FindLeftovers();
             }
 
             if (moves is not null)
             {
-                _ = await _local.MoveHomesAsync(self, known, moves, leadershipEnded);
+                _ = await local.MoveHomesAsync(self, known, moves, leadershipEnded);
                 var rest = known.Taken.RemoveAll(home => home.From == failover.Site);
-                await _local.StoreAsync(known with { Taken = rest }, leadershipEnded);
+                await local.StoreAsync(known with { Taken = rest }, leadershipEnded);
             }
         }
     }
@@ -99,7 +96,7 @@ internal sealed partial class SiteService
         {
             if (one.Phase != FailoverPhase.Ended || _loggedFailovers.Any(logged => logged.Site == one.Site))
             {
-                LogFailover(_log, one.Site, one.To, one.Phase);
+                LogFailover(log, one.Site, one.To, one.Phase);
             }
         }
 
