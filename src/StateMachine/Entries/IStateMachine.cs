@@ -98,6 +98,12 @@ public interface IStateMachine : IDisposable
     bool IsSettled => true;
 
     /// <summary>
+    /// Whether the store is close to delaying all writes, because its compactions are behind. <see cref="Settle"/> and
+    /// <see cref="SweepHistory"/> then slow down by themselves. Background work that proposes entries must do so too.
+    /// </summary>
+    bool HasCompactionDebt => false;
+
+    /// <summary>
     /// Moves some of the rows that a <see cref="Clearing"/> removed into the history. A clearing deletes a whole key
     /// range at once, and leaves that work for later. This does not change what readers see. One thread at a time may
     /// call it, concurrently with all other methods; it delays entries by a few milliseconds at most.

@@ -39,6 +39,7 @@ internal sealed unsafe partial class Database
         Options = options;
         MissingFamilies = missing;
         Space = space;
+        Debt = new CompactionDebt(rocks, space, options);
         WrittenRows = new WrittenRowCache(options.WrittenRowBytes);
         _rocks = rocks;
         _handle = rocks.Handle;
@@ -80,6 +81,11 @@ internal sealed unsafe partial class Database
 
     /// <summary>The limit on the disk space that it may use.</summary>
     public SpaceLimit Space { get; }
+
+    public CompactionDebt Debt { get; }
+
+    /// <summary>For tests that take control of the compactions.</summary>
+    public RocksFolder Rocks => _rocks;
 
     /// <summary>
     /// The families that were missing when it was opened. They have since been created, unless it is read-only.
@@ -331,7 +337,11 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>Stops flushes and compactions permanently, and waits for them. Open readers keep working.</summary>
-    public void StopBackgroundWork() => RocksApi.rocksdb_cancel_all_background_work(_handle, wait: 1);
+    public void StopBackgroundWork()
+    {
+        Debt.Abandon();
+        RocksApi.rocksdb_cancel_all_background_work(_handle, wait: 1);
+    }
 
     public nint CreateSnapshot() => RocksApi.rocksdb_create_snapshot(_handle);
 

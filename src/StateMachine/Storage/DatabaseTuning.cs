@@ -74,11 +74,11 @@ internal sealed class DatabaseTuning : IDisposable
         SetTable(familyOptions, family);
         RocksApi.rocksdb_options_set_write_buffer_size(familyOptions, (nuint)Math.Max(writeBuffer, 64 << 10));
         // Allow writes while earlier memtables are being flushed.
-        RocksApi.rocksdb_options_set_max_write_buffer_number(familyOptions, 4);
+        RocksApi.rocksdb_options_set_max_write_buffer_number(familyOptions, CompactionDebt.MemtablesToStop);
         RocksApi.rocksdb_options_set_level_compaction_dynamic_level_bytes(familyOptions, 1);
         // Level 0 files are merged with all older files that they overlap, so merge seldom and many at once. Until
         // then, a lookup checks the filter of each.
-        RocksApi.rocksdb_options_set_level0_file_num_compaction_trigger(familyOptions, 12);
+        RocksApi.rocksdb_options_set_level0_file_num_compaction_trigger(familyOptions, CompactionDebt.FilesToCompact);
         // The temporary space that a rewrite needs must not grow with the store.
         RocksApi.rocksdb_options_set_max_compaction_bytes(familyOptions, 256 << 20);
         SetCompression(familyOptions);

@@ -136,8 +136,8 @@ internal sealed class Generation : IDisposable
     /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
     /// </param>
     /// <param name="max">The maximum number of rows to process.</param>
-    /// <param name="rows">The number of rows processed.</param>
-    public void Settle(bool withVersions, long max, out int rows) =>
+    /// <param name="rows">What it has done.</param>
+    public void Settle(bool withVersions, long max, out SettledRows rows) =>
         _changes.OnSettled(
             new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, max, out rows)
         );

@@ -65,18 +65,18 @@ internal sealed class HistorySweep(Database database)
             // tries again.
             if (cleared.Contains(revision))
             {
-                Write(batch);
+                Write(batch, stop);
                 return max;
             }
 
-            removed += RemoveVersions(batch, revision, cursor.Value);
+            removed += RemoveVersions(batch, revision, cursor.Value, withTombstones: true, stop);
             database.Delete(batch, Family.Changes, cursor.Key);
             _nextRevision = revision + 1;
             removed++;
-            WriteIfFull(batch);
+            WriteIfFull(batch, stop);
         }
 
-        Write(batch);
+        Write(batch, stop);
         return removed;
     }
 
@@ -97,8 +97,8 @@ internal sealed class HistorySweep(Database database)
         if (cursor.First() && !stop.IsCancellationRequested)
         {
             // The tombstones stay: they belong to the floor, which can still be read.
-            RemoveVersions(batch, floor, cursor.Value, withTombstones: false);
-            Write(batch);
+            RemoveVersions(batch, floor, cursor.Value, withTombstones: false, stop);
+            Write(batch, stop);
         }
     }
 
@@ -106,7 +106,13 @@ internal sealed class HistorySweep(Database database)
     /// Deletes the versions that one revision superseded, as its record in the change log lists them, and returns how
     /// many.
     /// </summary>
-    private long RemoveVersions(WriteBatch batch, long revision, ReadOnlySpan<byte> record, bool withTombstones = true)
+    private long RemoveVersions(
+        WriteBatch batch,
+        long revision,
+        ReadOnlySpan<byte> record,
+        bool withTombstones,
+        CancellationToken stop
+    )
     {
         var removed = 0L;
         var changes = new ChangeReader(record);
@@ -114,12 +120,12 @@ internal sealed class HistorySweep(Database database)
         {
             if (changes.Kind == ChangeOperation.Clear)
             {
-                removed += RemoveRange(batch, revision, changes, withTombstones);
+                removed += RemoveRange(batch, revision, changes, withTombstones, stop);
             }
             else
             {
                 removed += RemoveRow(batch, revision, changes, withTombstones);
-                WriteIfFull(batch);
+                WriteIfFull(batch, stop);
             }
         }
 
@@ -161,7 +167,13 @@ internal sealed class HistorySweep(Database database)
     /// <summary>
     /// Deletes the tombstones that a cleared range left in the history, and the last version of each of its rows.
     /// </summary>
-    private long RemoveRange(WriteBatch batch, long revision, in ChangeReader range, bool withTombstones)
+    private long RemoveRange(
+        WriteBatch batch,
+        long revision,
+        in ChangeReader range,
+        bool withTombstones,
+        CancellationToken stop
+    )
     {
         var removed = 0L;
         var (from, to) = RowKey.Range(range.Table, new KeyRange(range.Key.ToArray(), range.End.ToArray()));
@@ -182,7 +194,7 @@ internal sealed class HistorySweep(Database database)
                 removed++;
             }
 
-            WriteIfFull(batch);
+            WriteIfFull(batch, stop);
         }
 
         return removed;
@@ -212,19 +224,20 @@ internal sealed class HistorySweep(Database database)
             _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, revision))
         );
 
-    private void WriteIfFull(WriteBatch batch)
+    private void WriteIfFull(WriteBatch batch, CancellationToken stop)
     {
         if (batch.Count >= MaxInBatch || batch.Bytes.Length >= MaxBytesInBatch)
         {
-            Write(batch);
+            Write(batch, stop);
         }
     }
 
-    private void Write(WriteBatch batch)
+    private void Write(WriteBatch batch, CancellationToken stop)
     {
         if (batch.Count > 0)
         {
             database.Write(batch);
+            database.Debt.PauseIfHigh(batch.Bytes.Length, stop);
             batch.Clear();
         }
     }

@@ -28,6 +28,11 @@ public sealed partial class RowStore
     /// <summary>Whether no cleared range has rows left to move into the history.</summary>
     public bool IsSettled => !_generation.Cleared.Any;
 
+    public bool HasCompactionDebt => OnDatabase(static database => database.Debt.IsHigh);
+
+    /// <inheritdoc cref="Database.Rocks"/>
+    internal Rocks.RocksFolder Rocks => _generation.Database.Rocks;
+
     /// <summary>
     /// Moves about <paramref name="max"/> rows of cleared ranges into the history, if that fits into
     /// <paramref name="freeSpace"/> bytes. Returns how many it has moved.
@@ -43,7 +48,12 @@ public sealed partial class RowStore
             && TrySettle(keepsVersionsAtFloor: true, freeSpace, max - settled, out var rows)
         )
         {
-            settled += rows;
+            settled += rows.Count;
+            OnDatabase(database =>
+            {
+                database.Debt.PauseIfHigh(rows.Bytes, stop);
+                return true;
+            });
         }
 
         return settled;
@@ -190,11 +200,11 @@ public sealed partial class RowStore
     /// </param>
     /// <param name="freeSpace">The available disk space.</param>
     /// <param name="max">The maximum number of rows to process.</param>
-    /// <param name="rows">The number of rows processed.</param>
+    /// <param name="rows">What it has done.</param>
     /// <returns>False if there are none, or they must wait for more disk space or a higher floor.</returns>
-    private bool TrySettle(bool keepsVersionsAtFloor, long freeSpace, long max, out int rows)
+    private bool TrySettle(bool keepsVersionsAtFloor, long freeSpace, long max, out SettledRows rows)
     {
-        rows = 0;
+        rows = default;
         // The lock is unfair: by reacquiring it at once, this thread would starve a waiting entry.
         SpinWait.SpinUntil(() => !_isEntryWaiting, _yieldToEntries);
         lock (_applyLock)

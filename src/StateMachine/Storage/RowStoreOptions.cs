@@ -54,4 +54,8 @@ public sealed record RowStoreOptions
     /// Called after each step of writing an entry that has spilled to a journal file, so that tests can interrupt it.
     /// </summary>
     internal Action<Database>? AfterJournalStep { get; init; }
+
+    /// <summary>How background work waits for compactions.</summary>
+    internal Action<TimeSpan, CancellationToken> Pause { get; init; } =
+        static (duration, stop) => stop.WaitHandle.WaitOne(duration);
 }

@@ -23,9 +23,9 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
     /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
     /// </param>
     /// <param name="max">The maximum number of rows to process.</param>
-    /// <param name="rows">The number of rows processed.</param>
+    /// <param name="work">What it has done.</param>
     /// <returns>The ranges that remain.</returns>
-    public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long max, out int rows)
+    public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long max, out SettledRows work)
     {
         var range = ranges.Oldest!;
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
@@ -34,8 +34,9 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
         // Read the newest state (no snapshot), from where the previous step ended.
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To, fillsCache: false);
         var bytes = 0L;
+        var rows = 0;
         var isValid = cursor.First();
-        for (rows = 0; isValid && rows < Math.Min(max, MaxRows) && bytes < MaxBytes; isValid = cursor.Next(), rows++)
+        for (; isValid && rows < Math.Min(max, MaxRows) && bytes < MaxBytes; isValid = cursor.Next(), rows++)
         {
             var written = RowRecord.RevisionOf(cursor.Value);
             if (!range.Contains(cursor.Key, written))
@@ -82,7 +83,11 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
             database.Put(batch, Family.Meta, range.Key, remaining.Write());
         }
 
+        work = new SettledRows(rows, batch.Bytes.Length);
         database.Write(batch);
         return ranges.WithOldest(remaining);
     }
 }
+
+/// <summary>How many rows a step of a <see cref="Settlement"/> has processed, and how many bytes it has written.</summary>
+internal readonly record struct SettledRows(int Count, long Bytes);

@@ -35,7 +35,7 @@ internal sealed class SpaceLimit
     // Null until the store is open for writing.
     private RocksFolder? _rocks;
     private long _freeSpace = long.MaxValue;
-    private bool _stallsWrites = true;
+    private volatile bool _stallsWrites = true;
 
     // The bytes written on a tight disk since a writer last checked for a running rewrite.
     private long _bytesSinceCheck;
@@ -68,6 +68,9 @@ internal sealed class SpaceLimit
 
     /// <summary>How many bytes rewrites need at most.</summary>
     public long WorkingSpace => Math.Min(Files, SpaceReclaim.MaxRewriteBytes);
+
+    /// <summary>Whether RocksDB delays writes while rewrites are behind. It does not if they lack space.</summary>
+    public bool StallsWrites => _stallsWrites;
 
     /// <summary>Whether the disk had so little free space at the start that rewrites need a limit at once.</summary>
     private bool IsSmallAtStart => _freeAtStart < 2 * SpaceReclaim.MaxRewriteBytes;
@@ -196,7 +199,7 @@ internal sealed class SpaceLimit
             // RocksDB's defaults, or practically never.
             _stallsWrites = stalls;
             _rocks.SetOption("level0_stop_writes_trigger", stalls ? "36" : "1000000");
-            _rocks.SetOption("level0_slowdown_writes_trigger", stalls ? "20" : "1000000");
+            _rocks.SetOption("level0_slowdown_writes_trigger", stalls ? $"{CompactionDebt.FilesToDelay}" : "1000000");
         }
     }
 

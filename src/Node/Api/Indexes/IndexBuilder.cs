@@ -95,7 +95,10 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         using var timer = new PeriodicTimer(_interval, node.Time);
         try
         {
-            while (await StepAsync(cancellation) || await timer.WaitForNextTickAsync(cancellation))
+            while (
+                (await StepAsync(cancellation) && !node.Store.HasCompactionDebt)
+                || await timer.WaitForNextTickAsync(cancellation)
+            )
             {
                 cancellation.ThrowIfCancellationRequested();
             }
