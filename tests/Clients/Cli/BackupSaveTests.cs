@@ -62,6 +62,50 @@ public sealed class BackupSaveTests : IDisposable
     }
 
     [Fact]
+    public async Task Damage_that_is_found_late_starts_the_file_again_at_the_next_node()
+    {
+        var (leader, follower) = await TestNode.PairAsync();
+        await using var first = leader;
+        await using var second = follower;
+        await leader.PutAsync("a", "1");
+        var check = new TaskCompletionSource();
+        follower.Copies.Verified = check.Task;
+        var prompt = new Prompt { Endpoints = leader.Self.Url.ToString(), Time = new VirtualTime() };
+
+        var saving = prompt.RunAsync("backup", "save", File, "--local", "--timeout", "1s");
+        await Eventually.HoldsAsync(
+            "the file has the follower's bytes",
+            () => new FileInfo(File + ".part") is { Exists: true, Length: > 0 }
+        );
+        // Damage would end the node, which is this process.
+        check.SetException(new IOException("a block can't be read"));
+
+        Assert.True(await saving == ExitCodes.Ok, prompt.Error);
+        using var reader = BackupReader.Open(File);
+        reader.ReadFiles(_ => Stream.Null);
+        Assert.Equal(("n1", true), (reader.Header.Node, reader.IsAtEnd));
+    }
+
+    [Fact]
+    public async Task Damage_that_is_found_within_the_timeout_spares_standard_output()
+    {
+        var (leader, follower) = await TestNode.PairAsync();
+        await using var first = leader;
+        await using var second = follower;
+        var check = new TaskCompletionSource();
+        follower.Copies.Verified = check.Task;
+        var prompt = new Prompt { Endpoints = leader.Self.Url.ToString() };
+
+        var saving = prompt.RunAsync("backup", "save", "-", "--timeout", "10m");
+        await Eventually.HoldsAsync("the follower has a copy", () => follower.Copies.InUse == 1);
+        check.SetException(new IOException("a block can't be read"));
+
+        Assert.True(await saving == ExitCodes.Ok, prompt.Error);
+        Assert.Contains("from n1", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(0, follower.Copies.InUse);
+    }
+
+    [Fact]
     public async Task Nodes_that_hang_are_passed_over_within_the_timeout()
     {
         var members = TestNode.Members(3);

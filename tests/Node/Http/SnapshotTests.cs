@@ -132,6 +132,8 @@ public sealed class SnapshotTests
         await using var node = await TestNode.LeaderAsync();
         node.Copies.Verified = check.Task;
         using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/snapshot");
+        request.Headers.Add("Raft-Consistency", "local");
+        request.Headers.Add("Raft-Wait", "1ms");
         using var response = await node.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, token);
         var body = response.Content.ReadAsByteArrayAsync(token);
 

@@ -160,7 +160,7 @@ internal sealed class BackupSave
     )
     {
         await using var target = SavedFile.Begin(file);
-        var saved = await DownloadAsync(context, client, nodes, options, target.Stream);
+        var saved = await DownloadAsync(context, client, nodes, options, target);
         if (Mismatch(saved.Info, baseBackup) is { } mismatch)
         {
             return context.Fail(
@@ -184,7 +184,7 @@ internal sealed class BackupSave
         BackupInfo? baseBackup
     )
     {
-        var saved = await DownloadAsync(context, client, nodes, options, context.Terminal.OutBytes);
+        var saved = await DownloadAsync(context, client, nodes, options, file: null);
         await context.Terminal.OutBytes.FlushAsync(context.Cancellation);
         if (Mismatch(saved.Info, baseBackup) is { } mismatch)
         {
@@ -198,15 +198,15 @@ internal sealed class BackupSave
     }
 
     /// <summary>
-    /// Tries the nodes in order until one starts sending. Each gets half of the remaining time, and the last gets all
-    /// of it.
+    /// Tries the nodes in order until one has sent a backup. Each gets half of the remaining time to start, and the last
+    /// gets all of it. Without a <paramref name="file"/> the bytes go to standard output, which can't take any back.
     /// </summary>
     private static async Task<BackupResult> DownloadAsync(
         CommandContext context,
         RaftClusterClient client,
         List<MemberInfo> nodes,
         BackupOptions options,
-        Stream target
+        SavedFile? file
     )
     {
         var started = context.Terminal.Time.GetTimestamp();
@@ -217,24 +217,35 @@ internal sealed class BackupSave
             var share = hasNextNode ? left / 2 : left;
             var attemptOptions = options with { Patience = share > _minAttemptTime ? share : _minAttemptTime };
             var progress = new BackupProgressLine(context.Terminal);
+            var target = file?.Stream ?? context.Terminal.OutBytes;
+            string reason;
             try
             {
                 return await client.BackUpAsync(nodes[at].Url!, target, attemptOptions, progress, context.Cancellation);
             }
             catch (RaftClusterException failed)
-                when (!progress.HasStarted
+                when ((file is not null || !progress.HasStarted)
                     && hasNextNode
                     && failed is ClusterUnavailableException or { Retryable: true }
                 )
             {
-                await context.Terminal.Error.WriteLineAsync(
-                    $"raftctl: {nodes[at].Id} made no backup, so {nodes[at + 1].Id} is asked: {failed.Message}"
-                );
+                file?.Clear();
+                if (progress.HasStarted)
+                {
+                    // The transfer may have outlasted the timeout, which is only for finding a node.
+                    started = context.Terminal.Time.GetTimestamp();
+                }
+
+                reason = failed.Message;
             }
             finally
             {
                 progress.End();
             }
+
+            await context.Terminal.Error.WriteLineAsync(
+                $"raftctl: {nodes[at].Id} made no backup, so {nodes[at + 1].Id} is asked: {reason}"
+            );
         }
     }
 

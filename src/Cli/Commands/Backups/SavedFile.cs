@@ -23,7 +23,7 @@ internal sealed class SavedFile : IAsyncDisposable
     }
 
     /// <summary>The stream that writes the temporary file.</summary>
-    internal Stream Stream { get; }
+    internal Stream Stream { get; private set; }
 
     /// <summary>Creates the temporary file.</summary>
     /// <exception cref="IOException">The file can't be created, or another process has it open.</exception>
@@ -42,6 +42,13 @@ internal sealed class SavedFile : IAsyncDisposable
         }
 
         return new SavedFile(path, new FileStream(path + Unfinished, options));
+    }
+
+    /// <summary>Discards what was written.</summary>
+    internal void Clear()
+    {
+        _stream.SetLength(0);
+        Stream = new LargeFileStream(_stream);
     }
 
     /// <summary>Syncs the file and renames it to its final name.</summary>

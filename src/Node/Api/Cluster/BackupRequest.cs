@@ -23,7 +23,8 @@ internal static class BackupRequest
             return;
         }
 
-        if (await WaitUntilFreshAsync(request) is { } stale)
+        using var deadline = Deadline.Start(request.Options.Wait, request.Node);
+        if (await WaitUntilFreshAsync(request, deadline) is { } stale)
         {
             await request.RejectAsync(stale);
             return;
@@ -53,7 +54,8 @@ internal static class BackupRequest
                 new LeaderlessBackupOptions(
                     IsLocal: request.Options.Consistency == ReadConsistency.Local,
                     AsFile: !supportsNewestFormat
-                )
+                ),
+                deadline
             );
         }
         finally
@@ -65,7 +67,8 @@ internal static class BackupRequest
     private static async ValueTask PrepareAndRespondAsync(
         RequestContext request,
         long? since,
-        LeaderlessBackupOptions options
+        LeaderlessBackupOptions options,
+        Deadline deadline
     )
     {
         Problem? problem = null;
@@ -81,6 +84,7 @@ internal static class BackupRequest
             else
             {
                 backup = await request.Node.Backups.PrepareFullAsync(request.Aborted, options);
+                await WaitForCheckAsync(backup, deadline.Remaining, request);
             }
         }
         catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
@@ -98,6 +102,27 @@ internal static class BackupRequest
         using (backup)
         {
             await request.RespondAsync(new Result.BackupReady(backup));
+        }
+    }
+
+    /// <summary>
+    /// Damage that is found before the first byte lets every client ask another node, also one that can't take back
+    /// what it has written. But a client waits only so long, so the check of a large store goes on while it is sent.
+    /// </summary>
+    private static async Task WaitForCheckAsync(PreparedBackup backup, TimeSpan wait, RequestContext request)
+    {
+        try
+        {
+            await backup.Verified.WaitAsync(wait, request.Node.Time, request.Aborted);
+        }
+        catch (TimeoutException)
+        {
+            // The backup gets its end only once the check has passed.
+        }
+        catch
+        {
+            backup.Dispose();
+            throw;
         }
     }
 
@@ -137,7 +162,7 @@ internal static class BackupRequest
     }
 
     /// <summary>Waits until this replica is as fresh as the caller requires. Returns the error, or null.</summary>
-    private static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request)
+    private static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request, Deadline deadline)
     {
         var node = request.Node;
         var options = request.Options;
@@ -152,7 +177,6 @@ internal static class BackupRequest
             };
         }
 
-        using var deadline = Deadline.Start(options.Wait, node);
         return await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token) switch
         {
             ReadGateResult.Open

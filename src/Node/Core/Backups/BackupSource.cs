@@ -31,10 +31,6 @@ public sealed class BackupSource(
     /// <summary>The maximum number of concurrent backups.</summary>
     public const int MaxConcurrent = 2;
 
-    // Damage that is found before the first byte lets a client ask another node. But a client waits only seconds for
-    // that byte, so the check of a large store goes on while the backup is sent.
-    private static readonly TimeSpan _verificationWait = TimeSpan.FromMilliseconds(200);
-
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
     private readonly Lock _reportGate = new();
     private string? _finalHistoryId;
@@ -152,7 +148,6 @@ public sealed class BackupSource(
         BackupReplicas? leaderlessRows = null;
         try
         {
-            await await Task.WhenAny(copy.Verified, Task.Delay(_verificationWait, token));
             leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
             var header = Header(BackupHeader.Full, createdAt)
                 .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
@@ -169,6 +164,7 @@ public sealed class BackupSource(
             )
             {
                 Revoked = copy.Revoked,
+                Verified = copy.Verified,
             };
         }
         catch

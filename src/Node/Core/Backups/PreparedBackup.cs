@@ -28,6 +28,9 @@ internal sealed class PreparedBackup(
     /// <inheritdoc cref="RowSnapshot.Revoked"/>
     public CancellationToken Revoked { get; init; }
 
+    /// <summary>The check of the copy. <see cref="WriteAsync"/> may begin earlier, but ends only if it passes.</summary>
+    public Task Verified { get; init; } = Task.CompletedTask;
+
     /// <summary>Writes it.</summary>
     /// <returns>Its length in bytes, and the SHA-256 of the whole backup.</returns>
     public async Task<(long Bytes, byte[] Hash)> WriteAsync(Stream target, CancellationToken token)
