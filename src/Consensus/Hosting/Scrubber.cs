@@ -146,13 +146,7 @@ internal sealed partial class Scrubber(
         {
             try
             {
-                // The check waits for the disk, so it must not take one of the pool's few threads.
-                await Task.Factory.StartNew(
-                    check,
-                    _stopping.Token,
-                    TaskCreationOptions.LongRunning,
-                    TaskScheduler.Default
-                );
+                await OwnThread.RunAsync(check, _stopping.Token);
                 return null;
             }
             catch (LogDamageException now)

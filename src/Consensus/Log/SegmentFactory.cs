@@ -75,12 +75,7 @@ internal sealed class SegmentFactory(
     {
         if (_spare is null && options.PrepareAhead)
         {
-            _spare = Task.Factory.StartNew(
-                () => PrepareOrReport(zeroed),
-                CancellationToken.None,
-                TaskCreationOptions.LongRunning,
-                TaskScheduler.Default
-            );
+            _spare = OwnThread.RunAsync(() => PrepareOrReport(zeroed));
         }
     }
 

@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Security;
 
@@ -178,21 +179,16 @@ internal sealed class Passwords(TimeProvider time)
 
         try
         {
-            // On a dedicated thread, because consensus runs on the thread pool.
-            return await Task.Factory.StartNew(
-                () =>
-                    Base64Url.EncodeToString(
-                        Rfc2898DeriveBytes.Pbkdf2(
-                            Encoding.UTF8.GetBytes(password),
-                            Convert.FromHexString(salt.Salt),
-                            salt.Rounds,
-                            HashAlgorithmName.SHA256,
-                            outputLength: 32
-                        )
-                    ),
-                CancellationToken.None,
-                TaskCreationOptions.LongRunning,
-                TaskScheduler.Default
+            return await OwnThread.RunAsync(() =>
+                Base64Url.EncodeToString(
+                    Rfc2898DeriveBytes.Pbkdf2(
+                        Encoding.UTF8.GetBytes(password),
+                        Convert.FromHexString(salt.Salt),
+                        salt.Rounds,
+                        HashAlgorithmName.SHA256,
+                        outputLength: 32
+                    )
+                )
             );
         }
         finally
