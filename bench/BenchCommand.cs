@@ -316,6 +316,9 @@ internal static partial class BenchCommand
         return command;
     }
 
+    private static Option<string> RaftctlOption() =>
+        new("--raftctl") { Description = "The raftctl program.", DefaultValueFactory = _ => "raftctl" };
+
     private static Option<string?> ProgramOption() =>
         new("--program")
         {

@@ -19,11 +19,7 @@ internal static partial class BenchCommand
         var nodes = Number("--nodes", "How many nodes are loaded.", 1, 1, 7);
         var memory = Number("--memory", "MiB for each process, which needs root; 0 for no limit.", 2048, 0, 1 << 20);
         var keep = new Option<string?>("--keep") { Description = "A folder whose data stays for the next run." };
-        var raftctl = new Option<string>("--raftctl")
-        {
-            Description = "The raftctl program.",
-            DefaultValueFactory = _ => "raftctl",
-        };
+        var raftctl = RaftctlOption();
         return WithNode(
             new Command("scale", "Loads, indexes, backs up, restores and drops a large table.")
             {

@@ -14,11 +14,7 @@ internal static partial class BenchCommand
             Description = "The folder of PostgreSQL's programs.",
             Required = true,
         }.AcceptExistingOnly();
-        var raftctl = new Option<string>("--raftctl")
-        {
-            Description = "The raftctl program, for the import.",
-            DefaultValueFactory = _ => "raftctl",
-        };
+        var raftctl = RaftctlOption();
         return WithNode(
             new Command("tables", "Compares filters, indexes and imports with PostgreSQL's.")
             {
