@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
@@ -46,6 +47,34 @@ public sealed class SortedBuildTests
                 await node.SendAsync("DELETE", $"/v1/tables/t/rows/r{random.Next(Rows):d4}");
             }
         }
+    }
+
+    [Fact]
+    public async Task Build_takes_one_step_a_second_while_compactions_are_behind()
+    {
+        var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var node = await StartAsync(unique: false, time);
+        node.Store.Rocks.SetOption("disable_auto_compactions", "true");
+        while (!node.Store.HasCompactionDebt)
+        {
+            await node.PutAsync("a", "1");
+            node.Store.Flush();
+        }
+
+        var (steps, seconds) = (0, 0);
+        node.Consensus.BeforeProposal = () => Task.FromResult(Interlocked.Increment(ref steps));
+        await using var builder = new IndexBuilder(node.Services);
+        builder.Start();
+        await Eventually.HoldsAsync("the build has begun", () => Volatile.Read(ref steps) > 0);
+        await Eventually.HoldsAsync(
+            "the build has taken three steps",
+            () =>
+            {
+                Assert.InRange(Volatile.Read(ref steps), 1, 1 + seconds++);
+                time.Advance(TimeSpan.FromSeconds(1));
+                return Volatile.Read(ref steps) >= 3;
+            }
+        );
     }
 
     [Fact]
@@ -143,9 +172,9 @@ public sealed class SortedBuildTests
     private static async Task<int> EntriesAsync(TestNode node) =>
         (await node.StateAsync("u")).GetProperty("rows").GetInt32();
 
-    private static async Task<TestNode> StartAsync(bool unique)
+    private static async Task<TestNode> StartAsync(bool unique, TimeProvider? time = null)
     {
-        var node = await IndexedTable.StartAsync();
+        var node = await IndexedTable.StartAsync(time: time);
         node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
         await node.FillAsync("r", Rows, at => $$"""{"u":"{{(Rows - at) % Rows:d4}}"}""");
         Assert.Equal("building", (await node.IndexAsync("u", unique, "u")).Json.State());

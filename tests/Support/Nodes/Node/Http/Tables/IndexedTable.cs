@@ -11,9 +11,9 @@ internal static class IndexedTable
         {"name":"b","type":"boolean","nullable":true},{"name":"u","type":"string","nullable":true}
         """;
 
-    public static async Task<TestNode> StartAsync(string more = "")
+    public static async Task<TestNode> StartAsync(string more = "", TimeProvider? time = null)
     {
-        var node = await TestNode.LeaderAsync();
+        var node = await TestNode.LeaderAsync(time: time);
         Assert.Equal(201, (await node.DefineAsync(more)).Status);
         return node;
     }
