@@ -4,70 +4,20 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>What <see cref="AppendWindow"/> needs to know of the leader and the link at one moment.</summary>
-/// <param name="First">The first index in the leader's log.</param>
-/// <param name="Last">The last index that the member may get.</param>
-/// <param name="Committed">The leader's commit index.</param>
-/// <param name="Read">The number of the newest linearizable read. Reads are numbered as they begin.</param>
-/// <param name="RoundTrip">The link's round trip, for <see cref="Pacing"/>.</param>
-/// <param name="CanBypass">Whether the link can send a heartbeat past the entries in flight.</param>
-/// <param name="Now">The time, from any fixed start.</param>
-internal readonly record struct LeaderView(
-    long First,
-    long Last,
-    long Committed,
-    long Read,
-    TimeSpan RoundTrip,
-    bool CanBypass,
-    TimeSpan Now
-)
-{
-    /// <summary>Whether the member is a read replica that the leader does not feed itself.</summary>
-    public bool OnlyPolls { get; init; }
-}
-
-/// <summary>
-/// One request to a member. As a plan, <c>Last</c> and <c>Bytes</c> are upper limits. The sender reads the entries,
-/// and sets both to what it has got.
-/// </summary>
-/// <param name="Previous">The index before its first entry.</param>
-/// <param name="Last">The index of its last entry; <paramref name="Previous"/> for a heartbeat.</param>
-/// <param name="Bytes">The bytes of its entries.</param>
-/// <param name="Committed">The commit index that it carries.</param>
-/// <param name="Read">
-/// The number of the newest read that began before this request. The reply confirms the leadership for that read and
-/// all earlier ones.
-/// </param>
-/// <param name="Epoch">
-/// The window's epoch when the request was planned. It rises each time that probing starts anew.
-/// </param>
-/// <param name="IsBypass">
-/// Whether it is a heartbeat that overtakes the entries in flight, on a connection of its own.
-/// </param>
-internal readonly record struct Append(
-    long Previous,
-    long Last,
-    int Bytes,
-    long Committed,
-    long Read,
-    int Epoch,
-    bool IsBypass
-)
-{
-    /// <summary>Whether it is a bypassing heartbeat that asks how far a feeder has brought the member.</summary>
-    public bool IsPoll { get; init; }
-}
-
 /// <summary>
 /// Decides what a leader sends to one member in one term, and what the replies prove. It has no clock, tasks, locks or
 /// sockets. Replies may come late, in any order, or never: each proves only what its own request carried.
 /// </summary>
 /// <remarks>
-/// It keeps Raft's next index and match index for the member, and has two modes, as in etcd:
-/// <list type="bullet">
-/// <item>Probing: it sends one request at a time, and steps back until the member's log matches.</item>
-/// <item>Streaming: it sends new entries without waiting for replies, as <see cref="Pacing"/> allows.</item>
-/// </list>
+/// It keeps Raft's next index and match index for the member, and is in one <see cref="Flow"/>, like etcd's Progress:
+/// <code>
+///                   accepted    rejected               failed        heartbeat due
+/// Streaming         Streaming   Probing, or Paused *   ProbingEmpty
+/// Probing           Streaming   Probing, or Paused *   ProbingEmpty
+/// ProbingEmpty      Streaming   Probing, or Paused *   Paused
+/// Paused                                                             ProbingEmpty
+///                               * if stepping back can't help
+/// </code>
 /// A rejection or a failure starts probing anew, in a new epoch. For example, requests for 11, 12 and 13 are in flight,
 /// and 11 is rejected. The rejections of 12 and 13 are then of an old epoch, and cause no further steps back.
 /// <see cref="AppendStream"/> calls <see cref="Plan"/>, then <see cref="TrySend"/>, and at last <see cref="OnReply"/>
@@ -91,16 +41,11 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     // The first index that was not sent. Match < _next.
     private long _next = next;
     private int _epoch;
-    private bool _isProbing = true;
+    private Flow _flow = Flow.Probing;
+    private Contact _contact = Contact.Unknown;
 
     // How many entries the next rejection goes back. It doubles, because a deposed leader may have many to replace.
     private long _stepBack = 1;
-
-    // After a failure, and while the member needs a snapshot, probes carry no entries.
-    private bool _isProbeEmpty;
-
-    // Whether to send nothing until the next heartbeat is due, so that a member that is down is not probed in a loop.
-    private bool _isPaused;
 
     // A snapshot may take the member far beyond the leader's first entry. So when a member that needed one accepts a
     // probe, _skipTo gets the last index of its log, and the next plan probes there. It is 0 otherwise.
@@ -124,6 +69,42 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     private long _wantedCommit;
     private long _sentCommit;
 
+    /// <summary>How entries are sent to the member.</summary>
+    private enum Flow
+    {
+        /// <summary>New entries go out without waiting for replies, as <see cref="Pacing"/> allows.</summary>
+        Streaming,
+
+        /// <summary>One short request at a time steps back until the member's log matches.</summary>
+        Probing,
+
+        /// <summary>After a failure, and while the member needs a snapshot, probes carry no entries.</summary>
+        ProbingEmpty,
+
+        /// <summary>
+        /// The next probe waits for a heartbeat, so that a member that is down is not probed in a loop. A pause begins
+        /// a new epoch, and no probe of it is planned before the pause ends.
+        /// </summary>
+        Paused,
+    }
+
+    /// <summary>What the member's replies, or their absence, have shown of it.</summary>
+    private enum Contact
+    {
+        Unknown,
+
+        /// <summary>It responds, and that counts toward a majority.</summary>
+        Counting,
+
+        /// <summary>
+        /// It responds, but is in a later term. Or it has lost its term with its disk, and may have promised a later
+        /// leader to reject these entries.
+        /// </summary>
+        NotCounting,
+
+        Silent,
+    }
+
     /// <summary>The last index that the member is known to have on disk; 0 if that is unknown.</summary>
     public long Match { get; private set; }
 
@@ -137,16 +118,16 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     public long KnownCommit { get; private set; }
 
     /// <summary>Whether the member does not respond, or its responses do not count.</summary>
-    public bool IsDown { get; private set; }
+    public bool IsDown => _contact is Contact.NotCounting or Contact.Silent;
 
     /// <summary>Whether the member responds, even if that does not count; null until that is known.</summary>
-    public bool? Responds { get; private set; }
+    public bool? Responds => _contact == Contact.Unknown ? null : _contact != Contact.Silent;
 
     /// <summary>Whether only a snapshot can help the member.</summary>
     public bool AwaitsSnapshot { get; private set; }
 
     /// <summary>Whether a request would be sent at once, and probably be accepted.</summary>
-    public bool IsIdle => _requests == 0 && !_isProbing && !IsDown;
+    public bool IsIdle => _requests == 0 && _flow == Flow.Streaming && !IsDown;
 
     /// <summary>Called once in each heartbeat interval.</summary>
     /// <returns>
@@ -157,7 +138,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     public bool OnHeartbeatDue()
     {
         var staysDown = IsDown && _wasDown;
-        (_isHeartbeatDue, _isPaused, _wasDown) = (true, false, IsDown);
+        (_isHeartbeatDue, _wasDown) = (true, IsDown);
+        EndPause();
         return !staysDown;
     }
 
@@ -178,7 +160,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         {
             // Every log matches at index 0.
             var poll = new Append(0, 0, Bytes: 0, view.Committed, view.Read, _epoch, IsBypass: true) { IsPoll = true };
-            return (_isHeartbeatDue || Responds is null) && _bypasses == 0 ? poll : null;
+            return (_isHeartbeatDue || _contact == Contact.Unknown) && _bypasses == 0 ? poll : null;
         }
 
         if (_next < view.First)
@@ -193,7 +175,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         }
 
         _skipTo = 0;
-        if (_isPaused)
+        if (_flow == Flow.Paused)
         {
             return null;
         }
@@ -212,10 +194,10 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             needsReply = false;
         }
 
-        var hasEntries = _next <= view.Last && _bytes < MaxBytes && !_isProbeEmpty;
+        var hasEntries = _next <= view.Last && _bytes < MaxBytes && _flow != Flow.ProbingEmpty;
         var last = hasEntries ? view.Last : _next - 1;
         var append = new Append(_next - 1, last, chunkBytes, view.Committed, view.Read, _epoch, IsBypass: false);
-        if (_isProbing)
+        if (_flow != Flow.Streaming)
         {
             return _requests == 0 ? append with { Bytes = Math.Min(chunkBytes, SmallBytes) } : null;
         }
@@ -246,6 +228,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         else
         {
             Invariant.Holds(append.Previous == _next - 1, "entries are sent without a gap");
+            Invariant.Holds(_flow == Flow.Streaming || _requests == 0, "a probe is the only request in flight");
             (_requests, _bytes, _sentAt) = (_requests + 1, _bytes + append.Bytes, view.Now);
             _next = append.Last + 1;
             _sentCommit = Math.Min(append.Committed, append.Last);
@@ -268,9 +251,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     public bool OnReply(in Append append, in AppendReply reply, long first)
     {
         Release(append);
-
-        // Whether the reply counts toward a majority. It does not if the member is in a later term. Nor does it if the
-        // member has lost its term with its disk: it may have promised a later leader to reject these entries.
         var counts = reply.Term <= term && reply.Recovery != RecoveryStage.TermUnknown;
 #if CHAOS
         counts |= reply.Term <= term && Mutant.Is(ReplicationMutants.CountUnknownTerm);
@@ -283,7 +263,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         {
             // A read replica has only committed entries, so all of its log matches.
             var end = Math.Min(reply.LastIndex, append.Committed);
-            (Match, IsDown, Responds, AwaitsSnapshot) = (counts ? end : 0, !counts, true, false);
+            (Match, AwaitsSnapshot) = (counts ? end : 0, false);
+            BecomeResponding(counts);
             ProbeFrom(end + 1);
         }
 
@@ -293,43 +274,15 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return false;
         }
 
-        (IsDown, Responds) = (!counts, true);
-        _isProbeEmpty = false;
+        Invariant.Holds(_flow != Flow.Paused, "a paused window has sent nothing in its epoch");
+        BecomeResponding(counts);
         if ((HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
         {
-            // Accepted: the member's log matches up to the request's last entry, so stream from here.
-            (_isProbing, _stepBack) = (false, 1);
-            (_skipTo, AwaitsSnapshot) = (AwaitsSnapshot ? reply.LastIndex : 0, false);
-            Match = counts ? Math.Max(Match, append.Last) : 0;
-            KnownCommit = Math.Max(KnownCommit, Math.Min(append.Committed, append.Last));
-#if CHAOS
-            Match = counts && Mutant.Is(ReplicationMutants.CommitByStaleReply) ? _next - 1 : Match;
-            Match = Mutant.Is(Mutant.CountSnapshot) ? Math.Min(Match, _next - 1) : Match;
-#endif
-            Invariant.Holds(Match < _next, "a member acknowledges only what it was sent");
+            OnAccepted(append, reply);
             return false;
         }
 
-        // Rejected. Forget the match, because the member may have lost entries with its disk, or have set its log
-        // aside.
-        Match = 0;
-        if (reply.Term > term || append.Previous < first)
-        {
-            // Stepping back can't help: this leader is deposed, or its log has no earlier entry, and the member needs a
-            // snapshot. Repeat an empty probe at each heartbeat.
-            ProbeFrom(append.Previous + 1);
-            (_isProbeEmpty, _isPaused) = (true, true);
-#if CHAOS
-            Match = counts && Mutant.Is(Mutant.CountSnapshot) ? long.MaxValue / 2 : Match;
-#endif
-            AwaitsSnapshot = reply.Term <= term;
-            return AwaitsSnapshot;
-        }
-
-        // Step back, at least to the end of the member's log, and at most to the start of the leader's.
-        ProbeFrom(Math.Max(first, Math.Min(append.Previous + 1 - _stepBack, reply.LastIndex + 1)));
-        _stepBack = Math.Min(_stepBack * 2, int.MaxValue);
-        return false;
+        return OnRejected(append, reply, first);
     }
 
     /// <summary>Records that a request got no reply.</summary>
@@ -347,7 +300,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         Release(append);
         if (append.IsPoll && append.Epoch == _epoch)
         {
-            (IsDown, Responds) = (true, false);
+            BecomeSilent();
         }
 
         if (append.IsBypass || append.Epoch != _epoch)
@@ -355,17 +308,72 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return;
         }
 
+        Invariant.Holds(_flow != Flow.Paused, "a paused window has sent nothing in its epoch");
+
         // After a first failure, an empty probe follows at once. If the request was such a probe already, the member is
         // down, and the next one waits for a heartbeat.
-        _isPaused = _isProbeEmpty;
-        IsDown |= isTimeout || _isProbeEmpty;
-        Responds = IsDown ? false : Responds;
-        _isProbeEmpty = true;
+        var wasEmptyProbe = _flow == Flow.ProbingEmpty;
+        if (isTimeout || wasEmptyProbe || IsDown)
+        {
+            BecomeSilent();
+        }
+
 #if CHAOS
         Match = Mutant.Is(Mutant.CountSnapshot) ? 0 : Match;
 #endif
-        ProbeFrom(Math.Max(Match, append.Previous) + 1);
+        Restart(wasEmptyProbe ? Flow.Paused : Flow.ProbingEmpty, Math.Max(Match, append.Previous) + 1);
     }
+
+    /// <summary>The member's log matches up to the request's last entry, so the stream continues from there.</summary>
+    private void OnAccepted(in Append append, in AppendReply reply)
+    {
+        BecomeStreaming();
+        (_skipTo, AwaitsSnapshot) = (AwaitsSnapshot ? reply.LastIndex : 0, false);
+        Match = _contact == Contact.Counting ? Math.Max(Match, append.Last) : 0;
+        KnownCommit = Math.Max(KnownCommit, Math.Min(append.Committed, append.Last));
+#if CHAOS
+        Match = _contact == Contact.Counting && Mutant.Is(ReplicationMutants.CommitByStaleReply) ? _next - 1 : Match;
+        Match = Mutant.Is(Mutant.CountSnapshot) ? Math.Min(Match, _next - 1) : Match;
+#endif
+        Invariant.Holds(Match < _next, "a member acknowledges only what it was sent");
+    }
+
+    /// <returns>Whether only a snapshot can help the member.</returns>
+    private bool OnRejected(in Append append, in AppendReply reply, long first)
+    {
+        // The member may have lost entries with its disk, or have set its log aside.
+        Match = 0;
+        if (reply.Term > term || append.Previous < first)
+        {
+            // Stepping back can't help: this leader is deposed, or its log has no earlier entry, and the member needs a
+            // snapshot. Repeat an empty probe at each heartbeat.
+            Restart(Flow.Paused, append.Previous + 1);
+#if CHAOS
+            Match = _contact == Contact.Counting && Mutant.Is(Mutant.CountSnapshot) ? long.MaxValue / 2 : Match;
+#endif
+            AwaitsSnapshot = reply.Term <= term;
+            return AwaitsSnapshot;
+        }
+
+        // Step back, at least to the end of the member's log, and at most to the start of the leader's.
+        Restart(Flow.Probing, Math.Max(first, Math.Min(append.Previous + 1 - _stepBack, reply.LastIndex + 1)));
+        _stepBack = Math.Min(_stepBack * 2, int.MaxValue);
+        return false;
+    }
+
+    private void BecomeStreaming() => (_flow, _stepBack) = (Flow.Streaming, 1);
+
+    /// <summary>Starts probing anew at an index, in a new epoch.</summary>
+    private void Restart(Flow probing, long index) => (_flow, _next, _epoch) = (probing, index, _epoch + 1);
+
+    /// <summary>Like <see cref="Restart"/>, but empty probes stay empty, and a pause goes on.</summary>
+    private void ProbeFrom(long index) => Restart(_flow == Flow.Streaming ? Flow.Probing : _flow, index);
+
+    private void EndPause() => _flow = _flow == Flow.Paused ? Flow.ProbingEmpty : _flow;
+
+    private void BecomeResponding(bool counts) => _contact = counts ? Contact.Counting : Contact.NotCounting;
+
+    private void BecomeSilent() => _contact = Contact.Silent;
 
     /// <summary>
     /// Whether a delay from <see cref="Pacing"/> allows sending now. If it is a time to wait, it becomes
@@ -378,8 +386,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     }
 
     private bool IsCongested(in LeaderView view) => view.CanBypass && _bytes > SmallBytes;
-
-    private void ProbeFrom(long index) => (_next, _epoch, _isProbing) = (index, _epoch + 1, true);
 
     /// <summary>Stops counting a request as in flight.</summary>
     private void Release(in Append append)
