@@ -6,18 +6,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// The class collects the changes of one log entry in <c>batch</c>, for the RocksDB store <c>database</c>. This part
 /// measures ranges, and clears them: it removes all their rows at once. Those stay in place, hidden, until they are
 /// settled, that is, moved to the history.
-/// <para>
-/// <c>_revisionBeforeEntry</c> is the revision that RocksDB has, and <c>_pending</c> has the rows that the entry has
-/// changed since. <c>_found</c> and <c>FoundRecord</c> are the metadata and the bytes of the row that was looked up
-/// last, until <c>Release</c>. <c>sizes</c> has the totals of each table.
-/// </para>
 /// </content>
 internal sealed partial class RowChanges
 {
-    // The cleared ranges before the current entry.
-    private ClearedRanges _storedCleared = cleared;
-
-    /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
+    /// <summary>The cleared ranges whose rows have not yet moved to the history, including this entry's.</summary>
     public ClearedRanges Cleared { get; private set; } = cleared;
 
     /// <summary>
@@ -27,7 +19,7 @@ internal sealed partial class RowChanges
     public TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision)
     {
         // The entry has changed nothing yet, so a reader of the store can be used, which may save the scan.
-        if (revision == _revisionBeforeEntry)
+        if (revision == _stored.Revision)
         {
             using var rows = new RowReader(
                 new ReadView(database, new AppliedPosition { Revision = revision }, Floor, Cleared)
@@ -52,23 +44,23 @@ internal sealed partial class RowChanges
     public long? CountFromIndex(string table, KeyRange range)
     {
         // The index does not know a range that this entry has cleared.
-        if (Cleared != _storedCleared)
+        if (Cleared != _stored.Cleared)
         {
             return null;
         }
 
         // Count the rows as they were before the entry, and correct that by the entry's own changes. If the
         // index can't tell, the count is null, and adding to it leaves it null.
-        var before = new AppliedPosition { Revision = _revisionBeforeEntry };
-        using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revisionBeforeEntry), Cleared));
-        var count = rows.CountFromIndex(table, range, _revisionBeforeEntry);
+        var before = new AppliedPosition { Revision = _stored.Revision };
+        using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _stored.Revision), Cleared));
+        var count = rows.CountFromIndex(table, range, _stored.Revision);
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
         var changed = new List<ReadOnlyMemory<byte>>();
         _pending.AddKeysBetween(changed, from, to);
         foreach (var key in changed)
         {
             var exists = _pending.TryGet(key.Span, out var row) && row.Metadata.Exists;
-            var existed = rows.Get(table, RowKey.KeyOf(key.Span), _revisionBeforeEntry) is not null;
+            var existed = rows.Get(table, RowKey.KeyOf(key.Span), _stored.Revision) is not null;
             count += (exists ? 1 : 0) - (existed ? 1 : 0);
         }
 
@@ -93,31 +85,34 @@ internal sealed partial class RowChanges
         Cleared = Cleared.With(removed);
         database.Gaps.OnCleared(from, to, revision);
         // The cache of written rows may have some of the range. Clearing it frees the found row's record too.
-        Release();
+        _found.Release();
         _cache.Clear();
     }
 
     /// <summary>Called between entries, after some cleared rows have moved to the history.</summary>
-    public void OnSettled(ClearedRanges remaining) => Cleared = _storedCleared = remaining;
+    public void OnSettled(ClearedRanges remaining)
+    {
+        _stored = _stored with { Cleared = remaining };
+        Cleared = remaining;
+    }
 
     /// <summary>
     /// If the row that was just looked up belongs to a cleared range, moves it to the history now, followed by a
-    /// tombstone, and reports it as absent.
+    /// tombstone, which leaves it absent.
     /// </summary>
-    private RowMetadata SettleIfCleared(ReadOnlySpan<byte> rowKey)
+    private void SettleIfCleared()
     {
         // The revision that cleared the row; 0 if none did.
-        var clearedAt = _found.Exists ? Cleared.RevisionOf(rowKey, _found.Revision) : 0;
+        var clearedAt = _found.Metadata.Exists ? Cleared.RevisionOf(_found.Key, _found.Metadata.Revision) : 0;
         if (clearedAt <= 0)
         {
-            return _found;
+            return;
         }
 
         // Supersede copies the version to the history. The tombstone's key reuses the prefix whose length it returns.
-        var prefixLength = Supersede(rowKey, _found, FoundRecord);
+        var prefixLength = Supersede(_found.Key, _found.Metadata, _found.Record);
         PutTombstone(prefixLength, clearedAt);
-        batch.Delete(Family.Rows, rowKey);
-        Release();
-        return RowMetadata.None;
+        batch.Delete(Family.Rows, _found.Key);
+        _found.BecomeAbsent();
     }
 }

@@ -16,8 +16,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </para>
 /// <para>
 /// The other parts of this class are Clearing (ranges that are removed at once), Notes (metadata outside the rows) and
-/// Progress (the records of subscriptions, with <c>_deltaCounts</c>). <c>Cleared</c> lists the ranges that were removed
-/// at once, including this entry's. <c>_storedCleared</c> is that list as RocksDB has it.
+/// Progress (the records of subscriptions).
 /// </para>
 /// </remarks>
 internal sealed partial class RowChanges(
@@ -39,13 +38,12 @@ internal sealed partial class RowChanges(
     private readonly WrittenRowCache _cache = database.WrittenRows;
     private readonly FetchedRows _fetched = new(database);
 
-    // Reused buffers for the found row's key, and for a key in the history.
-    private byte[] _key = new byte[RowKey.UsualLength];
+    private readonly FoundRow _found = new(database.WrittenRows);
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
 
     // The list of each lease's rows.
     private readonly LeaseIndex _leases = new(database, batch);
-    private long _revisionBeforeEntry = revision;
+    private StoredState _stored = new(revision, cleared);
     private bool _usesFormer = database.UsesFormer;
 
     // No later transaction of the entry will look up the last one's rows, so they need not be kept as pending.
@@ -54,19 +52,12 @@ internal sealed partial class RowChanges(
     // Whether the current transaction has called Expect.
     private bool _hasTransactionPrefetched;
 
-    // Whether the cache has changes that are not yet written.
-    private bool _hasUnwrittenCacheChanges;
+    // Rows go to the cache at once, before the entry is written.
+    private bool _isCacheAheadOfStore;
 
-    // The row found last: its key, its metadata, and its record, which is pinned in RocksDB, cached or copied.
-    private int _keyLength;
-    private RowMetadata _found;
-    private PinnedValue _stored;
-    private ulong? _cachedAt;
-    private ReadOnlyMemory<byte> _copied;
+    public string? FoundContentType => Names.OrNull(RowRecord.Read(_found.Record).ContentType);
 
-    public string? FoundContentType => Names.OrNull(RowRecord.Read(FoundRecord).ContentType);
-
-    public ReadOnlySpan<byte> FoundValue => RowRecord.Read(FoundRecord).Value;
+    public ReadOnlySpan<byte> FoundValue => RowRecord.Read(_found.Record).Value;
 
     /// <summary>Whether some row may be on a lease.</summary>
     public bool HasLeases => _leases.IsInUse;
@@ -87,11 +78,6 @@ internal sealed partial class RowChanges(
 
     /// <summary>A sample of the removed keys, to find ranges whose deletion markers are worth a rewrite.</summary>
     public RemovedKeys Removed { get; } = new();
-
-    private ReadOnlySpan<byte> FoundRecord =>
-        _cachedAt is { } position ? _cache.RecordAt(position)
-        : _stored.Found ? _stored.Bytes
-        : _copied.Span;
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
@@ -123,7 +109,7 @@ internal sealed partial class RowChanges(
     /// <summary>Announces that a row will be looked up, so that it is prefetched together with others.</summary>
     public void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
-        Release();
+        var rowKey = _found.MoveTo(table, key);
         // Make space once for each transaction, so that it does not evict the rows that it has just prefetched.
         if (!_hasTransactionPrefetched)
         {
@@ -131,8 +117,6 @@ internal sealed partial class RowChanges(
             _hasTransactionPrefetched = true;
         }
 
-        _keyLength = RowKey.Write(ref _key, table, key);
-        var rowKey = _key.AsSpan(0, _keyLength);
         if (_cache.Find(rowKey) is null)
         {
             _fetched.Expect(rowKey);
@@ -142,51 +126,50 @@ internal sealed partial class RowChanges(
     /// <summary>Looks up a row, and selects it for a write or a removal.</summary>
     public RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
-        Release();
-        _keyLength = RowKey.Write(ref _key, table, key);
-        var rowKey = _key.AsSpan(0, _keyLength);
-        _found = LookUp(rowKey);
+        Select(_found.MoveTo(table, key));
         // A large range delete only records its range in Cleared, so its rows may still be stored. Such a row is moved
         // to the history now ("settled"), and reported as absent.
-        return Cleared.Any ? SettleIfCleared(rowKey) : _found;
+        if (Cleared.Any)
+        {
+            SettleIfCleared();
+        }
+
+        return _found.Metadata;
     }
 
-    /// <summary>Returns a row's metadata, and makes its record available as <see cref="FoundRecord"/>.</summary>
-    private RowMetadata LookUp(ReadOnlySpan<byte> rowKey)
+    private void Select(ReadOnlySpan<byte> rowKey)
     {
         if (_pending.TryGet(rowKey, out var pending))
         {
-            _copied = pending.Record;
-            return pending.Metadata;
+            _found.SelectCopied(pending.Metadata, pending.Record);
         }
-
-        _cachedAt = _cache.Find(rowKey);
-        if (_cachedAt is not null)
+        else if (_cache.Find(rowKey) is { } position)
         {
-            return RowRecord.Read(FoundRecord).Metadata;
+            _found.SelectCached(position);
         }
-
-        if (_fetched.TryGet(rowKey, out var fetched))
+        else if (_fetched.TryGet(rowKey, out var fetched))
         {
-            _copied = fetched.Record;
-            return fetched.Metadata;
+            _found.SelectCopied(fetched.Metadata, fetched.Record);
         }
-
-        _stored = database.Get(Family.Rows, rowKey);
-        return _stored.Found ? RowRecord.Read(_stored.Bytes).Metadata : RowMetadata.None;
+        else
+        {
+            _found.SelectStored(database.Get(Family.Rows, rowKey));
+        }
     }
 
     /// <summary>Creates or replaces the row that was found last.</summary>
     public void Write(in RowMetadata after, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
-        var rowKey = _key.AsSpan(0, _keyLength);
-        var oldValueLength = _found.Exists ? RowRecord.Read(FoundRecord).Value.Length : 0;
-        var growth = _found.Exists
+        Invariant.Holds(_found.IsSelected, "a row is looked up before it is written");
+        var rowKey = _found.Key;
+        var exists = _found.Metadata.Exists;
+        var oldValueLength = exists ? RowRecord.Read(_found.Record).Value.Length : 0;
+        var growth = exists
             ? new TableSize(Rows: 0, value.Length - oldValueLength)
             : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length);
         OnTableChanged(RowKey.TableOf(rowKey), growth, after.Revision);
         KeepReplacedVersion(rowKey, after, oldValueLength);
-        if (!_found.Exists)
+        if (!exists)
         {
             database.Gaps.OnInserted(rowKey, after.Revision);
         }
@@ -201,8 +184,8 @@ internal sealed partial class RowChanges(
         AddPending(rowKey, new PendingRow(after, mustSpill ? memory.Spill(record.Span) : record));
 
         // Release the found row first, because updating the cache overwrites or frees its record.
-        Release();
-        _hasUnwrittenCacheChanges = true;
+        _found.Release();
+        _isCacheAheadOfStore = true;
         _cache.Set(rowKey, record.Span);
     }
 
@@ -211,18 +194,18 @@ internal sealed partial class RowChanges(
     {
         // Former is faster to write than History, but a reader must step back through it from a newer version. So it
         // accepts only short rows, and leaves every eighth version to History, which bounds those steps.
-        if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + oldValueLength))
+        if (_usesFormer && FormerVersions.Accepts(_found.Metadata, after, rowKey.Length + oldValueLength))
         {
-            batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
+            batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), _found.Record);
         }
         else
         {
-            Supersede(rowKey, _found, FoundRecord);
+            Supersede(rowKey, _found.Metadata, _found.Record);
         }
     }
 
     /// <summary>Removes the row that was found last, which must exist.</summary>
-    public void Remove(long revision) => Remove(_key.AsSpan(0, _keyLength), _found, FoundRecord, revision);
+    public void Remove(long revision) => Remove(_found.Key, _found.Metadata, _found.Record, revision);
 
     public IRowIterator Scan(
         ReadOnlySpan<byte> table,
@@ -289,25 +272,24 @@ internal sealed partial class RowChanges(
     /// <param name="revision">The revision after the entry.</param>
     public void Accept(long revision)
     {
-        _hasUnwrittenCacheChanges = false;
-        _storedCleared = Cleared;
-        _revisionBeforeEntry = revision;
+        _isCacheAheadOfStore = false;
+        _stored = new StoredState(revision, Cleared);
         database.UsesFormer = _usesFormer;
     }
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
     {
-        Release();
-        if (_hasUnwrittenCacheChanges)
+        _found.Release();
+        if (_isCacheAheadOfStore)
         {
             // The entry was not written, so the cache has rows that the store lacks.
             _cache.Clear();
-            _hasUnwrittenCacheChanges = false;
+            _isCacheAheadOfStore = false;
         }
 
         // Return to what the store has. After Accept, that includes this entry.
-        Cleared = _storedCleared;
+        Cleared = _stored.Cleared;
         _usesFormer = database.UsesFormer;
         _pending.Clear();
         _fetched.Clear();
@@ -316,7 +298,7 @@ internal sealed partial class RowChanges(
         _arena.Reset();
     }
 
-    public void Dispose() => Release();
+    public void Dispose() => _found.Dispose();
 
     private void OnTableChanged(ReadOnlySpan<byte> table, TableSize growth, long revision)
     {
@@ -340,7 +322,7 @@ internal sealed partial class RowChanges(
         Removed.Add(rowKey);
         // An empty pending row hides the stored one from the entry's later transactions.
         AddPending(rowKey, default);
-        _hasUnwrittenCacheChanges = true;
+        _isCacheAheadOfStore = true;
         _cache.Remove(rowKey);
     }
 
@@ -372,7 +354,7 @@ internal sealed partial class RowChanges(
         var length = HistoryKey.WriteRevision(_historyKey, groupLength, metadata.Revision);
         // A large entry is journaled in a file. A version from before this entry is still in RocksDB, so the journal
         // may refer to it instead of copying it.
-        if (metadata.Revision <= _revisionBeforeEntry)
+        if (metadata.Revision <= _stored.Revision)
         {
             batch.PutStoredVersion(_historyKey.AsSpan(0, length), rowKey, record);
         }
@@ -395,13 +377,9 @@ internal sealed partial class RowChanges(
         }
     }
 
-    /// <summary>Deselects the row that was found last, and unpins its record.</summary>
-    private void Release()
-    {
-        _stored.Dispose();
-        _stored = default;
-        _cachedAt = null;
-        _copied = default;
-        _found = default;
-    }
+    /// <summary>
+    /// What RocksDB has, without the running entry. <see cref="Accept"/> advances it, and <see cref="Clear"/> returns to
+    /// it.
+    /// </summary>
+    private readonly record struct StoredState(long Revision, ClearedRanges Cleared);
 }
