@@ -20,20 +20,9 @@ internal static class PutCommand
             HelpName = "time",
             CustomParser = result => Durations.ParseAge(result),
         };
-        var lease = new Option<long?>("--lease")
-        {
-            Description = "The row disappears with this lease.",
-            HelpName = "id",
-        };
-        var command = new Command("put", "Writes a row.") { key, value, contentType, ttl, lease };
+        var command = new Command("put", "Writes a row.") { key, value, contentType };
+        var expiry = new ExpiryOptionsOf(command, ttl);
         var write = new WriteOptionsOf(command);
-        command.Validators.Add(result =>
-        {
-            if (result.GetResult(ttl) is not null && result.GetResult(lease) is not null)
-            {
-                result.AddError("--ttl and --lease exclude each other.");
-            }
-        });
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -41,11 +30,9 @@ internal static class PutCommand
                 async (context, client) =>
                 {
                     var (bytes, type) = await InputValue.ReadAsync(context, value);
-                    var options = write.From(context) with
+                    var options = expiry.ApplyTo(write.From(context), context.Parsed) with
                     {
                         ContentType = context.Parsed.GetValue(contentType) ?? type,
-                        TimeToLive = context.Parsed.GetValue(ttl),
-                        Lease = context.Parsed.GetValue(lease),
                     };
                     var name = context.Parsed.GetRequiredValue(key);
                     return await WriteReport.PutAsync(

@@ -102,22 +102,10 @@ internal static class RowCommand
         var table = TableName();
         var key = Key();
         var value = InputValue.Argument("json", "The row, a JSON object");
-        var ttl = RowChangeCommands.Ttl();
-        var lease = new Option<long?>("--lease")
-        {
-            Description = "The row disappears with this lease.",
-            HelpName = "id",
-        };
-        var command = new Command("put", "Writes a complete row.") { table, key, value, ttl, lease };
+        var command = new Command("put", "Writes a complete row.") { table, key, value };
+        var expiry = new ExpiryOptionsOf(command, RowChangeCommands.Ttl());
         var write = new WriteOptionsOf(command);
         var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
-        command.Validators.Add(result =>
-        {
-            if (result.GetResult(ttl) is not null && result.GetResult(lease) is not null)
-            {
-                result.AddError("--ttl and --lease exclude each other.");
-            }
-        });
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -126,11 +114,7 @@ internal static class RowCommand
                 {
                     var name = context.Parsed.GetRequiredValue(key);
                     var json = await JsonAsync(context, value, "the row");
-                    var options = quorum.ApplyTo(write.From(context), context.Parsed) with
-                    {
-                        TimeToLive = context.Parsed.GetValue(ttl),
-                        Lease = context.Parsed.GetValue(lease),
-                    };
+                    var options = expiry.ApplyTo(quorum.ApplyTo(write.From(context), context.Parsed), context.Parsed);
                     var result = await Rows(context, client, table).PutAsync(name, json, options, context.Cancellation);
                     return await WriteReport.PutAsync(context, name, options, result);
                 }
