@@ -1,7 +1,7 @@
 namespace RaftCluster.Cli;
 
 /// <summary>A stream that returns bytes that were already read, followed by the rest of their source.</summary>
-internal sealed class PrefixedStream(ReadOnlyMemory<byte> first, Stream rest) : Stream
+internal sealed class PrefixedStream(ReadOnlyMemory<byte> first, Stream rest) : SequentialStream
 {
     private ReadOnlyMemory<byte> _first = first;
 
@@ -9,26 +9,7 @@ internal sealed class PrefixedStream(ReadOnlyMemory<byte> first, Stream rest) : 
     public override bool CanRead => true;
 
     /// <inheritdoc/>
-    public override bool CanSeek => false;
-
-    /// <inheritdoc/>
-    public override bool CanWrite => false;
-
-    /// <inheritdoc/>
-    public override long Length => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
-
-    /// <inheritdoc/>
     public override int Read(Span<byte> buffer) => TakeFirst(buffer) is > 0 and var count ? count : rest.Read(buffer);
-
-    /// <inheritdoc/>
-    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
     /// <inheritdoc/>
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
@@ -37,18 +18,6 @@ internal sealed class PrefixedStream(ReadOnlyMemory<byte> first, Stream rest) : 
     /// <inheritdoc/>
     public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-    /// <inheritdoc/>
-    public override void Flush() { }
-
-    /// <inheritdoc/>
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
     private int TakeFirst(Span<byte> buffer)
     {

@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 /// Standard output or standard error as a stream that detects when its reader has gone, as after <c>head</c>. The
 /// runtime's streams hide that.
 /// </summary>
-internal sealed class StandardOutput : Stream
+internal sealed class StandardOutput : SequentialStream
 {
     private readonly int _descriptor;
 
@@ -26,23 +26,7 @@ internal sealed class StandardOutput : Stream
     private OutputLossPolicy OutputLossPolicy { get; init; }
 
     /// <inheritdoc/>
-    public override bool CanRead => false;
-
-    /// <inheritdoc/>
-    public override bool CanSeek => false;
-
-    /// <inheritdoc/>
     public override bool CanWrite => true;
-
-    /// <inheritdoc/>
-    public override long Length => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <summary>Opens the stream.</summary>
     /// <param name="descriptor">The file descriptor of standard output or standard error.</param>
@@ -103,9 +87,6 @@ internal sealed class StandardOutput : Stream
     }
 
     /// <inheritdoc/>
-    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
-
-    /// <inheritdoc/>
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken)
     {
         Write(buffer.AsSpan(offset, count));
@@ -118,18 +99,6 @@ internal sealed class StandardOutput : Stream
         Write(buffer.Span);
         return ValueTask.CompletedTask;
     }
-
-    /// <inheritdoc/>
-    public override void Flush() { }
-
-    /// <inheritdoc/>
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    /// <inheritdoc/>
-    public override void SetLength(long value) => throw new NotSupportedException();
 }
 
 /// <summary>How to handle output that can't be delivered because the reader has gone or the disk is full.</summary>
