@@ -1,6 +1,6 @@
 using RaftCluster.Client;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.Core.Backups.Archive;
+using RaftCluster.Tests.Node.Features.Backups.Archive;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.EndToEnd;

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Auditing;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Leases;
@@ -11,8 +10,6 @@ using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Space;
-using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -22,11 +19,7 @@ internal class NodeServices
 {
     private readonly List<object> _featureServices = [];
 
-    public NodeServices()
-    {
-        Session = new NodeSession(this);
-        SiteWaits = new SiteWaits(this);
-    }
+    public NodeServices() => Session = new NodeSession(this);
 
     /// <summary>The session of all clients that have no session tokens.</summary>
     public NodeSession Session { get; }
@@ -40,8 +33,6 @@ internal class NodeServices
     public required SessionHistory SessionHistory { get; init; }
 
     public SessionTokens Sessions => field ??= new SessionTokens(this);
-
-    public SiteWaits SiteWaits { get; }
 
     public required IConsensus Consensus { get; init; }
 
@@ -67,8 +58,6 @@ internal class NodeServices
 
     public required LeaseService Leases { get; init; }
 
-    public required BackupSource Backups { get; init; }
-
     /// <summary>Lets requests wait for a lock, on the leader.</summary>
     public required LockQueue LockQueue { get; init; }
 
@@ -90,14 +79,11 @@ internal class NodeServices
     /// <summary>Identifies callers; null when no tokens are required.</summary>
     public Authenticator? Authenticator { get; init; }
 
-    /// <summary>Keeps the public keys of the issuers up to date.</summary>
-    public required IssuerKeys IssuerKeys { get; init; }
-
     /// <summary>What each caller uses of this node, and may still use.</summary>
     public required CallerAccounts Accounts { get; set; }
 
     /// <summary>Serves tables without a leader; null where there can be none.</summary>
-    public LeaderlessNode? Leaderless { get; init; }
+    public ILeaderlessTables? Leaderless { get; set; }
 
     /// <summary>The node's measurements of itself.</summary>
     public required NodeDiagnosis Diagnosis { get; init; }
@@ -118,11 +104,6 @@ internal class NodeServices
 
     public RowLengthSampler RowLengths { get; } = new();
 
-    /// <summary>
-    /// A separate throttle for tables without a leader, whose writes must not wait behind those that need one.
-    /// </summary>
-    public WriteThrottle LeaderlessThrottle { get; } = new() { MayWaitForReplicas = true };
-
     /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
     public FairQueue<string> ScrapeQueue { get; } = new(capacity: 1);
 
@@ -132,8 +113,8 @@ internal class NodeServices
     /// <summary>Derives token secrets from passwords.</summary>
     public Passwords Passwords { get; } = new(TimeProvider.System);
 
-    /// <summary>The links to other clusters; null before there are any.</summary>
-    public SiteService? Sites { get; set; }
+    /// <summary>Its feature sets it before the node listens.</summary>
+    public ISites Sites { get; set; } = null!;
 
     public required TimeProvider Time { get; init; }
 

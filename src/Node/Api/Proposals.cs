@@ -43,10 +43,10 @@ internal static class Proposals
             // If this cluster shares tables with others, it is a site, and its writes carry its identity. After a
             // restart or a restore, that must first be established. The check is in the loop, because a new leader may
             // learn only while it catches up that its cluster is a site.
-            if (request.Node.Sites is { HasIdentity: false } sites)
+            if (!request.Node.Sites.HasIdentity)
             {
                 deferred = false;
-                if (!await sites.WaitForIdentityAsync(deadline.Token))
+                if (!await request.Node.Sites.WaitForIdentityAsync(deadline.Token))
                 {
                     return new Decision(new Proposal.NotLeader(), Rejection: null);
                 }

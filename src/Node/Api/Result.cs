@@ -1,9 +1,6 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
@@ -99,15 +96,6 @@ internal abstract record Result
     /// <summary>All tokens.</summary>
     public sealed record TokensListed(long Revision, IReadOnlyList<NamedToken> Items) : Result;
 
-    /// <summary>An issuer: an identity provider whose JWTs the cluster accepts.</summary>
-    public sealed record IssuerFound(long Revision, Issuer Issuer) : Result;
-
-    /// <summary>An issuer was defined. Its version is 1 if its name is new.</summary>
-    public sealed record IssuerDefined(long Version, Issuer Issuer) : Result;
-
-    /// <summary>All issuers.</summary>
-    public sealed record IssuersListed(long Revision, IReadOnlyList<Issuer> Items) : Result;
-
     /// <summary>A lock that is held, or guards rows.</summary>
     public sealed record LockFound(long Revision, string Name, LockRow Row) : Result;
 
@@ -142,70 +130,11 @@ internal abstract record Result
     /// </summary>
     public sealed record LeaderReported(Member? Leader, long Term, bool? IsDrained = null) : Result;
 
-    /// <summary>A backup is ready to be written out.</summary>
-    public sealed record BackupReady(PreparedBackup Backup) : Result;
-
-    /// <summary>Changes or rows for another site, and the remaining chunks of a long transaction.</summary>
-    public sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<byte>>? Rest) : Result;
-
-    /// <summary>
-    /// The linked sites, the sites that tables name but that have no link, the numbers of open conflicts and lost
-    /// versions, and the tables whose sharing has ended recently.
-    /// </summary>
-    public sealed record SitesListed(
-        long Revision,
-        OwnSite? Local,
-        List<SiteStatus> Linked,
-        List<string> Unlinked,
-        long Open,
-        long Lost,
-        List<SiteWarning> Warnings,
-        List<Table> Unshared,
-        List<FailoverStatus> Failovers,
-        string? Unfit
-    ) : Result;
-
     /// <summary>The versions of a row. <paramref name="RowRevision"/> is null unless the table is shared.</summary>
     public sealed record VersionsFound(Table Table, ConflictView Row, long? RowRevision = null) : Result;
 
     /// <summary>A page of conflicts, and the first key of the next.</summary>
     public sealed record ConflictsListed(Table Table, IReadOnlyList<ConflictView> Items, byte[]? Next) : Result;
-
-    /// <summary>A row was found on the replicas.</summary>
-    public sealed record ReplicaRowFound(Table Table, RowOutcome.Found Outcome) : Result;
-
-    /// <summary>
-    /// A row was written to the replicas. <paramref name="Key"/> is null unless it was generated for the row.
-    /// </summary>
-    public sealed record ReplicaRowWritten(string Table, string? Key, RowOutcome.Written Outcome) : Result;
-
-    /// <summary>A row was removed from the replicas.</summary>
-    public sealed record ReplicaRowRemoved(RowOutcome.Removed Outcome) : Result;
-
-    /// <summary>The first page of a range, read from the replicas.</summary>
-    public sealed record ReplicaRange(Table Table, RangeQuery Query, ReplicaScan Scan) : Result;
-
-    /// <summary>The state of each node's replica of a table, and the hints that wait for each node.</summary>
-    public sealed record ReplicasListed(
-        string Table,
-        IReadOnlyDictionary<string, int> Waiting,
-        (string Node, ReplicaStatistics? State)[] Items
-    ) : Result;
-
-    /// <summary>This node's replica was compared with each of the others.</summary>
-    public sealed record ReplicasCompared(string Table, (string Node, ComparisonResult Result)[] Items) : Result;
-
-    /// <summary>The placement of a table, and whether to list each partition.</summary>
-    public sealed record PlacementFound(PlacementReport Report, bool ShowsLayout) : Result;
-
-    /// <summary>The members that store a row of a placed table, and those that would stand in for them.</summary>
-    public sealed record HoldersFound(int Partition, PartitionLayout Layout, string[] StandIns) : Result;
-
-    /// <summary>Rows of a backup were stored on their replicas.</summary>
-    public sealed record RowsLoaded(int Count) : Result;
-
-    /// <summary>Moves of partitions are paused, or not.</summary>
-    public sealed record MovesPaused(bool IsPaused) : Result;
 
     /// <summary>Another node's response was already relayed to the caller.</summary>
     public sealed record AlreadyResponded : Result;

@@ -61,7 +61,6 @@ internal sealed class ApiServer(
             await feature.DisposeAsync();
         }
 
-        await api.Sites!.DisposeAsync();
         api.Feeds.Stop();
         listener?.Dispose();
         await api.Feeds.DisposeAsync();

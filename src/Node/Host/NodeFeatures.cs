@@ -1,6 +1,10 @@
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Devices;
 using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Features.Etcd;
+using RaftCluster.Node.Features.Leaderless;
+using RaftCluster.Node.Features.SignIn;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Operations.Metrics;
@@ -18,6 +22,15 @@ internal static class NodeFeatures
         Series.All.Concat(Create().SelectMany(feature => feature.Series));
 
     /// <summary>Creates the features of one node. They start in this order, and stop in reverse.</summary>
-    public static IFeature[] Create() =>
-        [new SubscriptionsFeature(), new DocumentsFeature(), new DevicesFeature(), new EtcdFeature()];
+    public static IFeature[] Create(BackupSource? backups = null, LeaderlessNode? leaderless = null) =>
+        [
+            new LeaderlessFeature(leaderless),
+            new SitesFeature(),
+            new BackupsFeature(backups),
+            new SignInFeature(),
+            new SubscriptionsFeature(),
+            new DocumentsFeature(),
+            new DevicesFeature(),
+            new EtcdFeature(),
+        ];
 }

@@ -1,30 +1,28 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Auditing;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Listening;
-using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Operations.Metrics;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Space;
-using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
 /// <content>
 /// <see cref="NodeHost"/> builds and runs a node. This part is its last stage, the API: it creates the services that
-/// requests use, lets the features register theirs, opens the HTTP port, and starts the links to other sites and the
-/// features. It is static, so that tests can run it on a scripted consensus layer.
+/// requests use, lets the features register theirs, opens the HTTP port, and starts the features.
+/// It is static, so that tests can run it on a scripted consensus layer.
 /// </content>
 internal sealed partial class NodeHost
 {
@@ -77,8 +75,7 @@ internal sealed partial class NodeHost
             Staleness = () => freshness.Staleness,
             MaxStaleness = options.MaxStaleness,
             WhyNotForward = forwarder.Watch(consensus, log).UnreachableReason,
-            IncompleteReplicas = () =>
-                leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.IncompleteTables : null,
+
             IsDiskLow = () => space?.Current.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
@@ -87,18 +84,7 @@ internal sealed partial class NodeHost
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
         var sessions = new SessionHistory(history, consensus, store, time, log);
-        // Issuers are the external identity providers whose JWTs the cluster accepts.
-        var issuers = new IssuerDirectory(store);
-        var issuerKeys = new IssuerKeys(
-            consensus,
-            gate,
-            issuers,
-            new KeyFetcher(options.IssuerAllow, time),
-            time,
-            // Only the leader fetches an identity provider's keys, so a follower sends it this request.
-            (leader, name, limit) => forwarder.TryPostAsync(leader, IssuerEndpoint.ThrottledRefreshOf(name), limit),
-            ending.Token
-        );
+
         var api = new Http.HttpServices
         {
             Options = options,
@@ -112,32 +98,24 @@ internal sealed partial class NodeHost
             Gate = gate,
             Headers = new ResponseHeaderWriter(options.Node, consensus, freshness),
             Forwarder = forwarder,
-            Features = NodeFeatures.Create(),
+            Features = NodeFeatures.Create(backups, leaderless),
             Health = health,
             Feeds = feeds,
             Leases = leases,
-            Backups = backups,
+
             LockQueue = new LockQueue(leases, store),
             LockExits = new LockExits(consensus, store),
             LockVisits = new LockVisits(consensus, new LockQueue(leases, store), time),
             Definitions = definitions,
             Space = space,
             Audit = audit,
-            Leaderless = leaderless,
+
             // Without administrators' tokens, the node requires no authentication.
             Authenticator = options.Security.Admins is { } admins
-                ? new Authenticator(
-                    admins,
-                    store,
-                    gate,
-                    time,
-                    consensus,
-                    new JwtCallers(issuers, consensus),
-                    issuerKeys
-                )
+                ? new Authenticator(admins, store, gate, time, consensus)
                 : null,
             Accounts = new CallerAccounts(CallerAccounts.CapacityFor(budgets.Plan.Heap), time),
-            IssuerKeys = issuerKeys,
+
             Browsers = BrowserGuard.Of(options, () => consensus.Status.Members.Select(member => member.Member.Url)),
             Origins = AllowedOrigins.Of(options),
             Diagnosis = diagnosis ?? new NodeDiagnosis(time),
@@ -163,8 +141,7 @@ internal sealed partial class NodeHost
                     connections.Http,
                     options.Security.Certificates?.ForClients
                 );
-            api.Sites = StartSites(api, consensus, leases, logging);
-            leases.WaitForSiteId = api.Sites.WaitForIdentityAsync;
+
             foreach (var feature in api.Features)
             {
                 feature.Start();
@@ -174,35 +151,17 @@ internal sealed partial class NodeHost
         }
         catch
         {
+            foreach (var feature in Enumerable.Reverse(api.Features))
+            {
+                await feature.DisposeAsync();
+            }
+
             reads.Dispose();
             await feeds.DisposeAsync();
             forwarder.Dispose();
             ending.Dispose();
             throw;
         }
-    }
-
-    /// <summary>Starts the service that replicates shared tables with other clusters (sites).</summary>
-    private static SiteService StartSites(
-        Http.HttpServices api,
-        IConsensus consensus,
-        LeaseService leases,
-        ILoggerFactory logging
-    )
-    {
-        var site = new LocalSite(
-            consensus,
-            api.Store,
-            api.Definitions,
-            api.Time,
-            (transaction, weight) => DiskSpaceChecks.RejectMerge(api, transaction, weight)
-        )
-        {
-            Transfers = api.Budgets.SiteTransfers,
-            IsKeptAlive = leases.IsKeptAlive,
-            IsDiskLow = () => DiskSpaceChecks.IsLow(api),
-        };
-        return new SiteService(site, api.Options, logging.CreateLogger("RaftCluster.Node.Sites"));
     }
 
     private static void AddMetrics(Http.HttpServices api, NodeConnections connections)
@@ -214,11 +173,10 @@ internal sealed partial class NodeHost
             new StoreCollector(options, api.Store),
             new ConnectionsCollector(connections),
             api.Accounts,
-            new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
-            new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
+            new ConflictsCollector(api),
             new FailuresCollector(api.Failures),
             new ClockCollector(api.Time),
-            new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups)
+            new ServingCollector(options, api.Health, api.Freshness, api.Feeds)
         );
         if (api.Space is { } space)
         {

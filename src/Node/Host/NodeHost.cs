@@ -5,11 +5,13 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Features.Leaderless;
+using RaftCluster.Node.Features.SignIn;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Operations.Retention;
 using RaftCluster.Node.Operations.Supervision;
@@ -18,7 +20,6 @@ using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Space;
 using RaftCluster.Node.Platform.Tracing;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;
@@ -206,7 +207,7 @@ internal sealed partial class NodeHost(
             indexes.Start();
             await using var issuerKeys = new KeyRefreshLoop(api.Node);
             await using var retention = new HistoryRetention(
-                new RetentionPolicy(options.KeepHistory, options.KeepRevisions) { SiteBacklog = options.SiteBacklog },
+                new RetentionPolicy(options.KeepHistory, options.KeepRevisions),
                 api.Node.HistoryHolders,
                 options.SweepRate,
                 consensus,

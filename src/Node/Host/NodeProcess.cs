@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;

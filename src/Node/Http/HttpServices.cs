@@ -1,5 +1,6 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Http;
@@ -33,9 +34,12 @@ internal sealed class HttpServices : NodeServices
     /// <summary>The features of this node, in the order in which they start.</summary>
     public required IFeature[] Features { get; init; }
 
-    /// <summary>Serves the clients of etcd. Its feature sets it before the node listens.</summary>
+    // The features set these before the node listens.
     public IOtherProtocol Etcd { get; set; } = null!;
 
-    /// <summary>The routes that are WebSockets. Their feature sets it before the node listens.</summary>
     public IWebSocketEndpoint WebSockets { get; set; } = null!;
+
+    public ILeaderlessHandlers LeaderlessRows { get; set; } = null!;
+
+    public ISharedHandlers SharedRows { get; set; } = null!;
 }

@@ -27,6 +27,12 @@ internal interface IFeature : IAsyncDisposable
     /// <summary>Writes the response for one of its own cases of <see cref="Result"/>; null for any other.</summary>
     Task? TryRespond(Call call, Result result) => null;
 
+    /// <summary>Adds its part to the response of <c>GET /v1/cluster</c>.</summary>
+    ClusterBody Describe(ClusterBody cluster) => cluster;
+
+    /// <summary>Adds its part to the response of <c>GET /v1/node</c>.</summary>
+    NodeBody Describe(NodeBody node) => node;
+
     /// <summary>Starts its background work, once the node listens.</summary>
     void Start() { }
 

@@ -2,7 +2,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Access;
-using RaftCluster.Node.Http.Leaderless;
 
 namespace RaftCluster.Node.Http;
 
@@ -303,20 +302,20 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             StaysAtSite || verb.Kind == RequestKind.Exempt || !call.Options.Fences.IsEmpty || call.Query.Has("rev");
         if (
             staysAtSite
-            && SiteWaits.RejectIfJustArrived(call, "a revision, lease, lock, device or document") is { } problem
+            && SessionCheck.RejectIfJustArrived(call, "a revision, lease, lock, device or document") is { } problem
         )
         {
             return call.RejectAsync(problem);
         }
 
-        return call.TableText.Length > 0 && call.Api.SiteWaits.IsNeeded(call, TableOf(call))
+        return call.TableText.Length > 0 && call.Api.Sites.Sessions.MustWait(call, TableOf(call))
             ? WaitAndServeAsync(call, verb.Handler)
             : verb.Handler(call);
     }
 
     private static async ValueTask WaitAndServeAsync(Call call, Handler handler) =>
         await (
-            await call.Api.SiteWaits.WaitAsync(call, [TableOf(call)]) is { } late
+            await call.Api.Sites.Sessions.WaitAsync(call, [TableOf(call)]) is { } late
                 ? call.RejectAsync(late)
                 : handler(call)
         );

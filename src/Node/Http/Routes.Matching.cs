@@ -4,8 +4,6 @@ using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Indexes;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
-using RaftCluster.Node.Http.SignIn;
-using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.WebConsole;
 
 namespace RaftCluster.Node.Http;
@@ -18,11 +16,10 @@ internal static partial class Routes
 {
     private const string KeyRoot = "/v1/kv/";
     private const string MemberRoot = "/v1/members/";
-    private const string TableRoot = "/v1/tables/";
+    public const string TableRoot = "/v1/tables/";
     private const string RowsPart = "/rows";
     private const string IndexesPart = "/indexes/";
     private const string ColumnsPart = "/columns/";
-    private const string HoldersPart = "/holders/";
 
     /// <summary>Finds a request's route and passes the request to it.</summary>
     public static ValueTask RespondAsync(Call call)
@@ -106,16 +103,6 @@ internal static partial class Routes
                 return _tableEnsure;
             case "/indexes":
                 return _indexes;
-            case "/copies":
-                return _tableReplicas;
-            case "/placement":
-                return _tablePlacement;
-        }
-
-        if (rest.StartsWith(HoldersPart, StringComparison.Ordinal))
-        {
-            call.SetPathParts(table, keyStart: tableEnd + HoldersPart.Length);
-            return _tableHolders;
         }
 
         if (rest.StartsWith(ColumnsPart, StringComparison.Ordinal))
@@ -161,8 +148,7 @@ internal static partial class Routes
             _ when IsBelow(LeasePath.Root) => _lease,
             _ when IsBelow(LockPath.Root) => _lock,
             _ when IsBelow(TokenPath.Root) => _token,
-            _ when IsBelow(IssuerEndpoint.Root) => IssuerEndpoint.IsRefresh(path) ? _issuerRefresh : _issuer,
-            _ when IsBelow(SitePath.Root) => SiteRouteOf(path),
+
             _ when IsBelow(ProblemPage.Root) => _problem,
             _ when IsBelow(ConsoleFile.Root) => _console,
             _ => null,
@@ -170,16 +156,6 @@ internal static partial class Routes
 
         bool IsBelow(string root) => path.StartsWith(root, StringComparison.Ordinal);
     }
-
-    private static Route SiteRouteOf(string path) =>
-        SitePath.SuffixOf(path) switch
-        {
-            SitePath.Changes => _siteChanges,
-            SitePath.Compare => _siteCompare,
-            SitePath.Failover => _siteFailover,
-            SitePath.Failback => _siteFailback,
-            _ => _site,
-        };
 
     private static Route? FindFeatureRoute(Call call)
     {

@@ -4,12 +4,9 @@ using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Http.Feeds;
 using RaftCluster.Node.Http.Indexes;
-using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.OpenApi;
-using RaftCluster.Node.Http.SignIn;
-using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Http.WebConsole;
 using static RaftCluster.Node.Http.RouteVerb;
@@ -20,10 +17,10 @@ namespace RaftCluster.Node.Http;
 /// <remarks>
 /// Each verb has a handler and an OpenAPI description. <c>Open</c> marks a verb whose requests may stay open for long,
 /// and <c>Exempt</c> one that renews or releases something, and so has a rate limit of its own. <c>Audited.As</c>
-/// records its requests in the audit log. <c>ByKindOfTable</c> takes one handler for tables with a leader, and one for
-/// those without. A right that a route does not specify is the administrator's. <c>CheckScope</c> checks a token that
-/// is limited to some tables or keys, and <c>ForSites</c> admits the tokens of other sites. The part <c>Matching</c>
-/// finds a request's route.
+/// records its requests in the audit log. <c>ByKindOfTable</c> takes the handler for tables with a leader, and passes
+/// other tables to their feature. A right that a route does not specify is the administrator's. <c>CheckScope</c>
+/// checks a token that is limited to some tables or keys, and <c>ForSites</c> admits the tokens of other sites. The
+/// part <c>Matching</c> finds a request's route.
 /// </remarks>
 internal static partial class Routes
 {
@@ -88,16 +85,13 @@ internal static partial class Routes
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
-        Get(TableDispatch.ByKindOfTable(ReadRange.RespondAsync, LeaderlessRowsEndpoint.GetAsync), RangeSpec.GetInTable),
-        Post(TableDispatch.ByKindOfTable(WriteRow.PostAsync, LeaderlessRowsEndpoint.PostAsync), RowSpec.PostInTable),
-        Delete(
-            TableDispatch.ByKindOfTable(DeleteRange.RespondAsync, LeaderlessRowsEndpoint.DeleteAsync),
-            RangeSpec.DeleteInTable
-        )
+        Get(TableDispatch.ByKindOfTable(ReadRange.RespondAsync), RangeSpec.GetInTable),
+        Post(TableDispatch.ByKindOfTable(WriteRow.PostAsync), RowSpec.PostInTable),
+        Delete(TableDispatch.ByKindOfTable(DeleteRange.RespondAsync), RangeSpec.DeleteInTable)
     )
     {
         AcceptsReplicaOptions = true,
-        ForSites = SiteAccess.OfRows,
+        ForSites = static (call, site) => call.Api.SharedRows.CallerForRows(call, site),
         IsRowRequest = true,
         RightToRead = Permissions.Read,
         RightToWrite = Permissions.Write,
@@ -106,17 +100,14 @@ internal static partial class Routes
 
     private static readonly Route _tableRow = new(
         "/v1/tables/{table}/rows/{key}",
-        Get(TableDispatch.ByKindOfTable(ReadRow.RespondAsync, LeaderlessRowEndpoint.GetAsync), RowSpec.GetInTable),
-        Put(TableDispatch.ByKindOfTable(WriteRow.PutAsync, LeaderlessRowEndpoint.PutAsync), RowSpec.PutInTable),
-        Patch(TableDispatch.ByKindOfTable(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable),
-        Delete(
-            TableDispatch.ByKindOfTable(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync),
-            RowSpec.DeleteInTable
-        )
+        Get(TableDispatch.ByKindOfTable(ReadRow.RespondAsync), RowSpec.GetInTable),
+        Put(TableDispatch.ByKindOfTable(WriteRow.PutAsync), RowSpec.PutInTable),
+        Patch(TableDispatch.ByKindOfTable(WriteRow.PatchAsync), RowSpec.PatchInTable),
+        Delete(TableDispatch.ByKindOfTable(WriteRow.DeleteAsync), RowSpec.DeleteInTable)
     )
     {
         AcceptsReplicaOptions = true,
-        ForSites = SiteAccess.OfRows,
+        ForSites = static (call, site) => call.Api.SharedRows.CallerForRows(call, site),
         IsRowRequest = true,
         RightToRead = Permissions.Read,
         RightToWrite = Permissions.Write,
@@ -151,31 +142,6 @@ internal static partial class Routes
         }
     );
 
-    private static readonly Route _tableReplicas = new(
-        "/v1/tables/{table}/copies",
-        Get(TableReplicas.GetAsync, ReplicaSpec.Get),
-        Post(Audited.As("table.compare", TableReplicas.PostAsync), ReplicaSpec.Compare)
-    )
-    {
-        RightToRead = Permissions.Read,
-    };
-
-    private static readonly Route _tablePlacement = new(
-        "/v1/tables/{table}/placement",
-        Get(TablePlacement.GetAsync, ReplicaSpec.GetPlacement)
-    )
-    {
-        RightToRead = Permissions.Read,
-    };
-
-    private static readonly Route _tableHolders = new(
-        "/v1/tables/{table}/holders/{key}",
-        Get(TablePlacement.GetHoldersAsync, ReplicaSpec.GetHolders)
-    )
-    {
-        RightToRead = Permissions.Read,
-    };
-
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
         Get(ReadLease.RespondAsync, LeaseSpec.Get),
@@ -209,47 +175,6 @@ internal static partial class Routes
         Delete(Audited.As("token.revoke", TokenDelete.RespondAsync), TokenSpec.Delete)
     );
 
-    private static readonly Route _issuer = new(
-        "/v1/issuers/{name}",
-        Get(IssuerEndpoint.GetAsync, IssuerSpec.Get),
-        Put(Audited.As("issuer.define", IssuerEndpoint.PutAsync, IssuerEndpoint.WriteAuditedBody), IssuerSpec.Put),
-        Delete(Audited.As("issuer.delete", IssuerEndpoint.DeleteAsync), IssuerSpec.Delete)
-    );
-
-    private static readonly Route _issuerRefresh = new(
-        "/v1/issuers/{name}/refresh",
-        Post(IssuerEndpoint.RefreshAsync, IssuerSpec.Refresh)
-    );
-
-    private static readonly Route _site = new(
-        "/v1/sites/{name}",
-        Put(Audited.As("site.put", SitePut.RespondAsync), SiteSpec.Put),
-        Delete(Audited.As("site.remove", SiteDelete.RespondAsync), SiteSpec.Delete)
-    );
-
-    private static readonly Route _siteChanges = new(
-        "/v1/sites/{name}/changes",
-        Open(GetWithoutHead(SiteFeed.RespondAsync, SiteSpec.Follow))
-    )
-    {
-        ForSites = SiteAccess.OfChanges,
-    };
-
-    private static readonly Route _siteCompare = new(
-        "/v1/sites/{name}/compare",
-        Post(Audited.As("site.compare", SiteList.CompareAsync), SiteSpec.Compare)
-    );
-
-    private static readonly Route _siteFailover = new(
-        "/v1/sites/{name}/failover",
-        Post(Audited.As("site.failover", SiteFailoverEndpoint.FailOverAsync), SiteSpec.FailOver)
-    );
-
-    private static readonly Route _siteFailback = new(
-        "/v1/sites/{name}/failback",
-        Post(Audited.As("site.failback", SiteFailoverEndpoint.FailBackAsync), SiteSpec.FailBack)
-    );
-
     private static readonly Route _member = new(
         "/v1/members/{id}",
         Patch(Audited.As("member.change", ChangeMembers.AlterAsync), MemberSpec.Alter),
@@ -279,7 +204,6 @@ internal static partial class Routes
     private static readonly Route[] _fixed =
     [
         Changes,
-        new("/v1/snapshot", Open(GetWithoutHead(Audited.As("backup", SendBackup.RespondAsync), HistorySpec.BackUp))),
         new("/v1/compact", Post(Audited.As("compact", CompactHistory.RespondAsync), HistorySpec.Compact)),
         new("/v1/conflicts", Get(ConflictList.RespondAsync, ConflictSpec.List))
         {
@@ -289,7 +213,7 @@ internal static partial class Routes
         new("/v1/tables", Get(ReadTables.RespondAsync, TableSpec.List)) { RightToRead = Permissions.Read },
         new("/v1/txn", Post(Transact.RespondAsync, TransactionSpec.Post) with { Kind = RequestKind.Transaction })
         {
-            ForSites = SiteAccess.OfTransactions,
+            ForSites = static (call, site) => call.Api.SharedRows.CallerForTransactions(call, site),
             IsRowRequest = true,
             Operation = "txn",
             // A transaction may only read. Its writes are checked once it is parsed.
@@ -299,18 +223,12 @@ internal static partial class Routes
         new("/v1/batch", Post(PostBatch.RespondAsync, BatchSpec.Post))
         {
             Operation = "batch",
-            ForSites = SiteAccess.OfTransactions,
+            ForSites = static (call, site) => call.Api.SharedRows.CallerForTransactions(call, site),
             IsRowRequest = true,
             RightToWrite = Permissions.Write,
             CheckScope = EarlyRejection.NoCheck,
         },
-        new("/v1/sites", Get(SiteList.RespondAsync, SiteSpec.List))
-        {
-            RightToRead = Permissions.SeeCluster,
-            Capability = Capability.Monitor,
-        },
         new("/v1/tokens", Get(ReadTokens.RespondAsync, TokenSpec.List)),
-        new("/v1/issuers", Get(IssuerEndpoint.ListAsync, IssuerSpec.List)),
         new("/v1/whoami", Get(WhoAmI.RespondAsync, WhoAmI.Describe)) { RightToRead = Permissions.Identify },
         new("/v1/leases", Get(ReadLeases.RespondAsync, LeaseSpec.List), Post(GrantLease.RespondAsync, LeaseSpec.Grant))
         {
@@ -343,8 +261,6 @@ internal static partial class Routes
             RightToRead = Permissions.SeeCluster,
             Capability = Capability.Monitor,
         },
-        new("/v1/placement", Put(Audited.As("placement.pause", TablePlacement.PutAsync), ReplicaSpec.Pause)),
-        new("/v1/placement/rows", Post(Audited.As("backup.load", TablePlacement.LoadAsync), ReplicaSpec.Load)),
         new(
             "/v1/cluster/leader",
             Post(Audited.As("leader.transfer", LeaderTransfer.RespondAsync), ClusterSpec.Transfer)
@@ -393,22 +309,12 @@ internal static partial class Routes
             _indexes,
             _index,
             _indexVerify,
-            _tableReplicas,
-            _tablePlacement,
-            _tableHolders,
             _tableColumn,
             _tableEnsure,
             .. _fixed,
             _lease,
             _lock,
             _token,
-            _issuer,
-            _issuerRefresh,
-            _site,
-            _siteChanges,
-            _siteCompare,
-            _siteFailover,
-            _siteFailback,
             _member,
             .. features.SelectMany(feature => feature.Routes),
             _problem,

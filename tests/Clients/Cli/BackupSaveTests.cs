@@ -2,10 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Cli;
-using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Client;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Cli;
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using RaftCluster.Client;
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 
 namespace RaftCluster.Tests.Client;
 

@@ -3,7 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Client;
 using RaftCluster.Tests.Integrations;
-using RaftCluster.Tests.Node.SignIn;
+using RaftCluster.Tests.Node.Features.SignIn;
 
 namespace RaftCluster.Tests.Client;
 

@@ -6,8 +6,8 @@ using RaftCluster.Client;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Client.Examples;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Client;

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
 using RaftCluster.Tests.Cli;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Client;
 

@@ -1,6 +1,6 @@
 using RaftCluster.Client;
 using RaftCluster.Replica;
-using RaftCluster.Tests.Node.SignIn;
+using RaftCluster.Tests.Node.Features.SignIn;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Replica;

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using RaftCluster.Client;
 using RaftCluster.Replica;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using RaftCluster.Tests.Node.SignIn;
+using RaftCluster.Tests.Node.Features.SignIn;
 using RaftCluster.Tests.Replica;
 using static RaftCluster.Tests.EndToEnd.Security.SignInCluster;
 

@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Rows;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Tests.Node.Platform.Security;
 using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 
@@ -215,14 +216,15 @@ public sealed class BoundedWorkTests
         var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var holding = Task.Run(() =>
             services
-                .LeaderlessThrottle.RunAsync(new InternalRequest(services), 16 << 20, Send, () => false, deadline)
+                .Get<LeaderlessTables>()
+                .Throttle.RunAsync(new InternalRequest(services), 16 << 20, Send, () => false, deadline)
                 .AsTask()
         );
         await entered.Task;
 
         var large = node.DoAsync($"PUT /v1/tables/free/rows/large {{'v':'{new string('v', 100_000)}'}}");
 
-        await Eventually.HoldsAsync("it waits", () => services.LeaderlessThrottle.Waiting == 1);
+        await Eventually.HoldsAsync("it waits", () => services.Get<LeaderlessTables>().Throttle.Waiting == 1);
         await node.DoAsync("PUT /v1/tables/free/rows/small {}");
 
         // A write that waits for a silent replica gives its turn up before it ends.

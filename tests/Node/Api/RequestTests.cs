@@ -2,6 +2,8 @@ using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 

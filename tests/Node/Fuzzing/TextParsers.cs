@@ -6,6 +6,7 @@ using RaftCluster.Cli;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.SignIn;
 using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions;

@@ -201,7 +201,7 @@ internal static class ApiTour
         200 POST /v1/cluster/failover {}
         """;
 
-    public static string PublicKey { get; } = new SignIn.TestKey("one").Jwk();
+    public static string PublicKey { get; } = new Features.SignIn.TestKey("one").Jwk();
 
     public static IEnumerable<Step> All =>
         from line in Steps

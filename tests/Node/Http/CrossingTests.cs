@@ -5,7 +5,7 @@ using RaftCluster.StateMachine;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Node.Platform.Space;
 using RaftCluster.Tests.StateMachine;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Http;
 

@@ -4,9 +4,9 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Tests.Node.Features.SignIn;
 using RaftCluster.Tests.Node.Platform.Security;
 using RaftCluster.Tests.Node.Platform.Space;
-using RaftCluster.Tests.Node.SignIn;
 
 namespace RaftCluster.Tests.Node.Http;
 

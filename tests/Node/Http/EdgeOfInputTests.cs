@@ -1,6 +1,6 @@
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Features.Subscriptions;
-using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Node.Http;
 

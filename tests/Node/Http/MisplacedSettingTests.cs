@@ -1,4 +1,4 @@
-using RaftCluster.Tests.Node.Replication.Sites;
+using RaftCluster.Tests.Node.Features.Sites;
 
 namespace RaftCluster.Tests.Node.Http;
 

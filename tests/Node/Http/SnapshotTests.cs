@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Node.Http;

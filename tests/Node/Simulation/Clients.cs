@@ -1,6 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation;

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.StateMachine;
 

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus.Transport;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Tests.Simulation;

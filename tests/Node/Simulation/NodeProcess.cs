@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation;

@@ -1,7 +1,7 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage.Replicas;

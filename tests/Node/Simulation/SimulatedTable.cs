@@ -1,5 +1,5 @@
 using System.Text;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation;

@@ -1,14 +1,14 @@
 using System.Text;
 using RaftCluster.Node;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Operations.Diagnosis;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Features.Subscriptions;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Node.Tasks;
 
@@ -184,7 +184,7 @@ public sealed class FailedCheckTests
     public async Task Records_that_cannot_be_merged_cost_one_write_of_a_replica()
     {
         using var tasks = new TestTasks();
-        await using var copies = Replication.Leaderless.TestCopies.Start(2);
+        await using var copies = Features.Leaderless.TestCopies.Start(2);
         var key = StorageKeys.Of(copies[1].Table.Created, "r"u8);
         var replica = await copies[1].Node.Local.OpenAsync(copies[1].Table.Created);
         var (first, second) = (MergeOf(1), MergeOf(40_001));

@@ -54,8 +54,8 @@ public sealed class ArrowTests
         };
 
     [Theory]
-    [InlineData("BouncyCastle", "src/Node/Core/Backups/Age/")]
-    [InlineData("Amazon.S3", "src/Node/Core/Backups/S3/")]
+    [InlineData("BouncyCastle", "src/Node/Features/Backups/Engine/Age/")]
+    [InlineData("Amazon.S3", "src/Node/Features/Backups/Engine/S3/")]
     [InlineData("DotNext", "src/Consensus/")]
     [InlineData("RocksApi", "src/StateMachine/Storage/")]
     [InlineData("Prometheus", "src/Node/(Operations|Features/Etcd)/Metrics/")]

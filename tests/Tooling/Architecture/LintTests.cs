@@ -31,8 +31,11 @@ public sealed class LintTests
     [Fact]
     public void Code_of_requests_and_features_never_ends_the_node() =>
         Assert.Empty(
-            from folder in (string[])["Api", "Http", "Features", "Replication/Sites"]
+            from folder in (string[])["Api", "Http", "Features"]
             from source in Repository.Sources($"src/Node/{folder}")
+            // These write a replica's rows, or restore a node's.
+            where !source.Path.Contains("/Leaderless/Engine/", StringComparison.Ordinal)
+            where !source.Path.Contains("/Backups/Engine/", StringComparison.Ordinal)
             where source.Names("Invariant.Holds") || source.Names("InvariantException")
             select source.Path
         );
@@ -54,7 +57,7 @@ public sealed class LintTests
             "tests/EndToEnd/EtcdImportTests.cs",
             "tests/EndToEnd/Security/SecureClusterTests.cs",
             "tests/EndToEnd/Writing/Writers.cs",
-            "tests/Node/Replication/Leaderless/PlacedMoveTests.cs",
+            "tests/Node/Features/Leaderless/PlacedMoveTests.cs",
             // These watch other processes.
             "tests/Support/Engine/Eventually.cs",
             "tests/EndToEnd/Kubernetes/ControlPlane.cs",

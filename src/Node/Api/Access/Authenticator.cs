@@ -20,16 +20,12 @@ namespace RaftCluster.Node.Api;
 /// <param name="admins">The administrators' tokens from the file, which are valid whatever the rows say.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
 /// <param name="cluster">Provides the clock by which tokens expire.</param>
-/// <param name="jwts">Identifies the callers with JWTs.</param>
-/// <param name="keys">Fetches the keys of an issuer again.</param>
 internal sealed class Authenticator(
     AdminTokens admins,
     IStateMachine store,
     ReadGate gate,
     TimeProvider time,
-    IClusterStatus cluster,
-    JwtCallers jwts,
-    IssuerKeys keys
+    IClusterStatus cluster
 )
 {
     private const string Scheme = "Bearer ";
@@ -40,7 +36,7 @@ internal sealed class Authenticator(
 
     private static readonly Caller _admin = new(FileTokenName, Right.Admin, []);
 
-    private static readonly Problem _unknown = Unauthenticated("the token is not known: it was revoked, or never made");
+    private const string UnknownToken = "the token is not known: it was revoked, or never made";
 
     /// <summary>
     /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost
@@ -52,6 +48,9 @@ internal sealed class Authenticator(
     private static readonly TimeSpan _catchUpTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<string, CachedToken> _cache = new(StringComparer.Ordinal);
+
+    /// <summary>Identifies the callers with JWTs. Its feature sets it before the node listens.</summary>
+    public ICallerSource Users { get; set; } = null!;
 
     /// <summary>
     /// Identifies the caller from the local rows, without waiting. Returns null if the credentials are unknown or
@@ -121,7 +120,7 @@ internal sealed class Authenticator(
         }
 
         var token = authorization.AsSpan(Scheme.Length).Trim();
-        if (Jwt.LooksLikeOne(token) && jwts.Check(token, grace).Caller is { } user)
+        if (Users.Find(token, grace) is { } user)
         {
             return user;
         }
@@ -153,11 +152,9 @@ internal sealed class Authenticator(
 
         var token = authorization[Scheme.Length..].Trim();
         var name = NameIn(token);
-        // A name may contain a dot, so NAME.SECRET can look like a JWT. Such a token is a JWT only if it parses as one.
-        var isJwt = Jwt.LooksLikeOne(token) && (name is null || Jwt.Parse(token) is not null);
-        if (isJwt)
+        if (Users.Recognizes(token, mayBeNamed: name is not null))
         {
-            return await FindNewestJwtAsync(token);
+            return await Users.FindNewestAsync(token);
         }
 
         if (name is null)
@@ -182,62 +179,7 @@ internal sealed class Authenticator(
             : (null, Unknown(token));
     }
 
-    /// <summary>
-    /// Checks a JWT up to three times: with the local rows; after catching up, in case its issuer is new; and after the
-    /// leader has fetched the issuer's keys, in case its signing key is new.
-    /// </summary>
-    private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestJwtAsync(string jwt)
-    {
-        var verdict = jwts.Check(jwt);
-        if (verdict.IsFinal)
-        {
-            return (verdict.Caller, verdict.Problem);
-        }
-
-        if (await CatchUpAsync() is { } notCaughtUp)
-        {
-            return (null, notCaughtUp);
-        }
-
-        verdict = jwts.Check(jwt);
-        if (verdict.IssuerToRefresh is not { } issuer)
-        {
-            return (verdict.Caller, verdict.Problem);
-        }
-
-        var isFetched = await keys.RefreshThrottledAsync(issuer) && await CatchUpAsync() is null;
-        verdict = jwts.Check(jwt);
-        if (isFetched || verdict.IssuerToRefresh is null || keys.IsKeyGone(issuer, verdict.Rejected!))
-        {
-            return (verdict.Caller, verdict.Problem);
-        }
-
-        // The key may be a new one, so the client must not discard its JWT.
-        const string Detail =
-            "the JWT's key is unknown, and may be new: its provider's keys were fetched a moment ago, "
-            + "or can't be fetched now";
-        return (null, new Problem(ProblemCode.NotCaughtUp, Detail, "Authorization") { Retryable = true });
-    }
-
-    /// <summary>
-    /// The error for an unknown token. If the cluster accepts JWTs, the token is often an identity provider's access
-    /// token in another form, and the message says so.
-    /// </summary>
-    private Problem Unknown(string token)
-    {
-        // An encrypted JWT has five parts, and starts like any JSON object in base64.
-        if (token is ['e', 'y', ..] && token.AsSpan().Count('.') == 4)
-        {
-            return Unauthenticated("the token is an encrypted JWT: have the provider sign it without encryption");
-        }
-
-        return keys.Issuers.Current.All.IsEmpty
-            ? _unknown
-            : Unauthenticated(
-                $"{_unknown.Detail}. It is no JWT either: if it is a provider's opaque access token, "
-                    + "ask the provider for a JWT with this cluster's audience"
-            );
-    }
+    private Problem Unknown(string token) => Unauthenticated(Users.ExplainUnknown(token, UnknownToken));
 
     public bool HasExpired(TokenRow row) => HasExpired(row, TimeSpan.Zero);
 
@@ -251,7 +193,7 @@ internal sealed class Authenticator(
 
     /// <summary>Waits until this node has every token that was created before this call.</summary>
     /// <returns>An error if no leader confirms that in time; otherwise null.</returns>
-    private async ValueTask<Problem?> CatchUpAsync()
+    public async ValueTask<Problem?> CatchUpAsync()
     {
         using var expiry = new CancellationTokenSource(_catchUpTimeout, time);
         var result = await gate.ConfirmAsync(expiry.Token);

@@ -85,14 +85,7 @@ internal static class ClusterRequests
             HistoryId: (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture)
         );
 
-        MemberBody WithPlacement(MemberBody member) =>
-            node.Leaderless?.Placement.Settings.Of(member.Id) is { } placement
-                ? member with
-                {
-                    Zone = placement.Zone,
-                    Weight = placement.Weight,
-                }
-                : member;
+        MemberBody WithPlacement(MemberBody member) => node.Leaderless?.WithPlacement(member) ?? member;
     }
 
     /// <summary>The current member with the given id; null when there is none.</summary>

@@ -3,7 +3,6 @@ using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Api;
 
@@ -217,35 +216,8 @@ internal static class MemberInput
     public static bool SpecifiesPlacement(Dictionary<string, string> fields) =>
         fields.ContainsKey("zone") || fields.ContainsKey("weight");
 
-    /// <summary>Reads a member's zone and weight.</summary>
-    public static Problem? ReadPlacement(
-        string id,
-        Dictionary<string, string> fields,
-        out string? zone,
-        out int? weight
-    )
-    {
-        zone = fields.GetValueOrDefault("zone");
-        weight = null;
-        // Besides zone and weight, the body may only repeat the member's id.
-        bool IsAllowed(string name) => name is "zone" or "weight" || (name == "id" && fields[name] == id);
-        if (fields.Keys.FirstOrDefault(name => !IsAllowed(name)) is { } other)
-        {
-            return Problem.Malformed(other, $"{other} can't change together with zone and weight: send two requests");
-        }
-
-        if (ReadNumber(fields, "weight", MemberPlacement.MaxWeight, out weight) is { } badWeight)
-        {
-            return badWeight;
-        }
-
-        return zone is null || NodeName.IsValid(zone)
-            ? null
-            : Problem.Malformed("zone", $"the zone '{zone}' is not a valid name: {NodeName.Form}");
-    }
-
     /// <summary>Reads an integer from 0 to <paramref name="max"/>. The value is null if the body has none.</summary>
-    private static Problem? ReadNumber(Dictionary<string, string> fields, string name, int max, out int? value)
+    public static Problem? ReadNumber(Dictionary<string, string> fields, string name, int max, out int? value)
     {
         value = null;
         if (!fields.TryGetValue(name, out var text))

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Api;
 
@@ -30,7 +29,7 @@ internal static class ConflictRequests
         }
 
         // Wait until the writes that the client's session saw at other sites have been replicated here.
-        if (await request.Node.SiteWaits.WaitAsync(request, [name]) is { } late)
+        if (await request.Node.Sites.Sessions.WaitAsync(request, [name]) is { } late)
         {
             await request.RejectAsync(late);
             return;
@@ -56,23 +55,11 @@ internal static class ConflictRequests
         await WithReservedMemoryAsync(request, () => RespondWithPageAsync(request, table!, prefix, start, limit));
     }
 
-    /// <summary>Responds with the versions of a row of a shared table.</summary>
-    public static async ValueTask ReadSharedAsync(RequestContext request, Table table, byte[] key)
-    {
-        if (RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
-        {
-            await request.RejectAsync(forbidden);
-            return;
-        }
-
-        await WithReservedMemoryAsync(request, () => RespondWithVersionsAsync(request, table, key));
-    }
-
     /// <summary>
     /// Reserves memory before rows are read: enough for a page, plus a last row with two large versions. The
     /// reservation is at most half of the pool, which range reads use too.
     /// </summary>
-    private static async ValueTask WithReservedMemoryAsync(RequestContext request, Func<ValueTask> response)
+    public static async ValueTask WithReservedMemoryAsync(RequestContext request, Func<ValueTask> response)
     {
         var pool = request.Node.Budgets.WaitingRows;
         var bytes = Math.Min(MaxBytes + (2L * request.Node.Options.MaxValue), pool.Maximum / 2);
@@ -103,7 +90,7 @@ internal static class ConflictRequests
         // One row more than the limit is read. Its key is the start of the next page.
         var read = table.Definition.Leaderless is null
             ? ReadShared()
-            : await LeaderlessConflicts.ListAsync(request, table, start, limit + 1);
+            : await request.Node.Leaderless!.ListConflictsAsync(request, table, start, limit + 1);
         var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
         // The page ends at the limit, or after the row that brings it to MaxBytes.
         var count = 0;
@@ -120,24 +107,8 @@ internal static class ConflictRequests
         IReadOnlyList<ConflictView> ReadShared()
         {
             using var rows = request.ReadRows();
-            return SharedConflicts.Read(rows, table, start, limit + 1);
+            return request.Node.Sites.ListConflicts(rows, table, start, limit + 1);
         }
-    }
-
-    private static async ValueTask RespondWithVersionsAsync(RequestContext request, Table table, byte[] key)
-    {
-        using var rows = request.ReadRows();
-        var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name));
-        var revision = rows.Position.Revision;
-        await (
-            found.Versions.Count > 0
-                ? request.RespondAsync(
-                    new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision)
-                )
-                : request.RejectAsync(
-                    new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
-                )
-        );
     }
 
     /// <summary>Returns an error if the table is missing or can't have conflicts; otherwise null.</summary>

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Leases;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 
@@ -55,21 +54,14 @@ internal static class LeaseRequests
         // The renewal may write shared rows, and each such write carries this site's writer id. After a restore or a
         // restart, the site must first establish that id. If that takes too long, NotLeader has the request tried
         // again.
-        if (
-            response is LeaseResponse.Alive
-            && node.Sites is { } sites
-            && !await sites.WaitForIdentityAsync(cancellation)
-        )
+        if (response is LeaseResponse.Alive && !await node.Sites.WaitForIdentityAsync(cancellation))
         {
             return new LeaseResponse.NotLeader();
         }
 
         // Only a lease that a put with a TTL has created needs a log entry, and only if it has shared rows. Any other
         // renewal is done in the leader's memory.
-        if (
-            response is not LeaseResponse.Alive
-            || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry
-        )
+        if (response is not LeaseResponse.Alive || node.Sites.RenewalOf(id) is not { } entry)
         {
             return response;
         }

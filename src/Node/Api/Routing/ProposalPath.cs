@@ -47,7 +47,7 @@ internal static class ProposalPath
             {
                 // The end of a lease may remove rows that are shared with other clusters (sites). Such a write carries
                 // this site's identity, which must first be established after a restore or a restart.
-                if (node.Sites is { HasIdentity: false } sites && !await sites.WaitForIdentityAsync(deadline.Token))
+                if (!node.Sites.HasIdentity && !await node.Sites.WaitForIdentityAsync(deadline.Token))
                 {
                     return conclude(request, null, new Result.Rejected(Forwarding.TimedOut(request)));
                 }

@@ -35,7 +35,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
         {
             // The table was created while this request was on its way, or had no leader at that revision.
             // A read of the newest row continues at the replicas. One at an earlier revision is rejected.
-            return new(query.Revision is null ? null : ReplicaRejections.NoHistory(), found);
+            return new(query.Revision is null ? null : TableChecks.NoHistory(), found);
         }
 
         var row = view.Get(table, key, at);

@@ -32,7 +32,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     public static HeldHistory LimitByHolds(NodeServices node, IRowReader rows, long floor) =>
         HeldHistory.Of(
             rows,
-            node.HistoryHolders,
+            HoldersOf(node),
             floor,
             node.Consensus.Clock.GetUtcNow(),
             HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent())
@@ -42,7 +42,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     /// Saves the positions of all subscriptions, so that <see cref="LimitByHolds"/> sees how far they have read.
     /// </summary>
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
-        Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
+        Task.WhenAll(HoldersOf(node).Select(holder => holder.SavePositionsAsync(cancellation)));
 
     /// <summary>Rejects arguments that do not go together.</summary>
     public static Problem? Check(long revision, TimeSpan? age, bool raises)
@@ -129,5 +129,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         };
 
     private static List<string> SubscriptionNames(NodeServices node, IRowReader rows) =>
-        [.. node.HistoryHolders.SelectMany(holder => holder.HoldsIn(rows)).Select(hold => hold.Name)];
+        [.. HoldersOf(node).SelectMany(holder => holder.HoldsIn(rows)).Select(hold => hold.Name)];
+
+    private static IEnumerable<IHistoryHolder> HoldersOf(NodeServices node) =>
+        node.HistoryHolders.Where(static holder => !holder.YieldsToRequests);
 }

@@ -273,7 +273,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
         if (table.Definition.Leaderless is not null && _query.Revision is not null)
         {
-            return ReplicaRejections.NoHistory();
+            return TableChecks.NoHistory();
         }
 
         _form = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(request, table.Name) };

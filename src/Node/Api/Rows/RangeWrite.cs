@@ -67,7 +67,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
             // The table was created without a leader while this request was on its way, so its rows are not in the log.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] }
                 when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Rejected(
-                ReplicaRejections.NoRangeDelete(leaderless)
+                TableChecks.NoRangeDelete(leaderless)
             ),
             // After a removal in steps, the outcome is that of the last step only.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>

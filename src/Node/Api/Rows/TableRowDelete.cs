@@ -41,9 +41,7 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     /// shares tables is still establishing its writer id, after a restore or a restart.
     /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
-        HasLeader(request) == true && request.Node.Sites?.HasIdentity != false
-            ? delete.PrepareOnFollower(request)
-            : default;
+        HasLeader(request) == true && request.Node.Sites.HasIdentity ? delete.PrepareOnFollower(request) : default;
 
     /// <summary>
     /// Whether a follower may respond from the outcome. If not, it forwards the whole request to the leader. It trusts

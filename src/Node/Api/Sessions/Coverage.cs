@@ -40,7 +40,7 @@ internal static class Coverage
     /// </param>
     public static string? Of(RequestContext request, string table, bool mayGoToHome)
     {
-        if (!request.Node.Sessions.Progress.IsShared(table))
+        if (!request.Node.Sites.Sessions.IsShared(table))
         {
             return null;
         }

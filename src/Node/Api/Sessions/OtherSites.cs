@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// What a client's session has seen at other sites (clusters that share tables with this one). The header
 /// <c>Raft-Session</c> concatenates one fixed-length token for each site that the client has used, the latest first.
-/// <see cref="SessionTokens"/> splits it, and <see cref="SiteWaits"/> holds the request until those changes are here.
+/// <see cref="SessionTokens"/> splits it, and <c>SiteWaits</c> holds the request until those changes are here.
 /// </summary>
 /// <param name="Positions">For each other site, the place in its log up to which the session has seen changes.</param>
 /// <param name="Text">

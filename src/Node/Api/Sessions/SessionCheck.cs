@@ -52,4 +52,18 @@ internal static class SessionCheck
                 Outcome = request.MayBeApplied ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
                 Retryable = true,
             };
+
+    /// <summary>
+    /// Rejects a request that names a revision, a lease or the like, if its session's last response came from another
+    /// site. Such a value is probably from that site too, and would mean something else here.
+    /// </summary>
+    /// <param name="what">What the request names, for the error.</param>
+    /// <returns>The error; null if the session's last response came from this site.</returns>
+    public static Problem? RejectIfJustArrived(RequestContext request, string what) =>
+        request.Options.OtherSites is { Arrival: not null }
+            ? Problem.Malformed(
+                HeaderNames.Session,
+                $"{HeaderNames.Session} is of another site, and {what} holds at one site only; nothing was done"
+            )
+            : null;
 }

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Api;
 
@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <remarks>
 /// Example: a client writes at site A, and gets the header [A]. It sends that to site B, where the session "has just
-/// arrived". B waits for that write of A (<see cref="SiteWaits"/>), and responds with [B, A]. Back at A, the client
+/// arrived". B waits for that write of A (<c>SiteWaits</c>), and responds with [B, A]. Back at A, the client
 /// gets [A, B]. So each site renews its own token, moves it to the front, and repeats the others.
 /// <para>
 /// A token names its site by <c>Site.Lineage</c>, an id that even a restore keeps. That is 0 if the token is from a
@@ -30,49 +30,7 @@ internal sealed class SessionTokens(NodeServices node)
 
     private const string NoToken = "holds no session token: send back the Raft-Session of a response";
 
-    private readonly SharedRevision _sharedRevision = new(node.Store);
-
-    // These cache Self and Progress. Both are read again once a site's row or a table's definition has changed, which
-    // SiteRevisions.Links tells.
-    private volatile Identity? _identity;
-    private volatile SiteProgress? _progress;
-
-    /// <summary>How far this node has the changes of other sites. Each change gives a new object.</summary>
-    public SiteProgress Progress
-    {
-        get
-        {
-            if (_progress is not { } progress || progress.Revision < node.Store.SiteRevisions.Links)
-            {
-                using var rows = node.Store.Read();
-                _progress = progress = new SiteProgress(rows, node.Definitions);
-            }
-
-            return progress;
-        }
-    }
-
-    /// <summary>
-    /// This site's identity. It is null if the cluster is no site, or may still have nodes of an older release, which
-    /// can't parse a token that names a site.
-    /// </summary>
-    private OwnSite? Self
-    {
-        get
-        {
-            if (_identity is not { } identity || identity.Revision < node.Store.SiteRevisions.Links)
-            {
-                using var rows = node.Store.Read();
-                var self = OwnSite.Read(rows);
-                _identity = identity = new(
-                    rows.Position.Revision,
-                    PageFeatures.Of(self?.Format).Sessions ? self : null
-                );
-            }
-
-            return identity.Self;
-        }
-    }
+    private OwnSite? Self => node.Sites.Sessions.Self;
 
     /// <summary>The token of a session that has seen a revision.</summary>
     /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>
@@ -90,7 +48,7 @@ internal sealed class SessionTokens(NodeServices node)
         var applied = node.Store.Applied;
         var (shared, time) =
             revision <= applied.Revision
-                ? (_sharedRevision.UpTo(revision), applied.Time)
+                ? (node.Sites.Sessions.LastSharedRevision(revision), applied.Time)
                 : (Math.Min(revision, leader?.SharedRevision ?? revision), leader?.Time ?? UnknownTime);
         return token with { Site = new SitePosition(self.Lineage, self.Id, shared, time) };
     }
@@ -210,7 +168,7 @@ internal sealed class SessionTokens(NodeServices node)
 
         foreach (var token in tokens)
         {
-            if (token.Site.Lineage == self.Lineage || Progress.NameOf(token.Site.Lineage) is not null)
+            if (token.Site.Lineage == self.Lineage || node.Sites.Sessions.IsLinked(token.Site.Lineage))
             {
                 return true;
             }
@@ -257,7 +215,4 @@ internal sealed class SessionTokens(NodeServices node)
             hasJustArrived ? text : null
         );
     }
-
-    /// <summary>This site's identity, with the revision at which it was read.</summary>
-    private sealed record Identity(long Revision, OwnSite? Self);
 }

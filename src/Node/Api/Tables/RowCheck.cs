@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -75,7 +74,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     {
         if (table.Definition.Leaderless is not null)
         {
-            return await ReadReplicasAsync(deadline) is { } problem ? Reject(problem) : null;
+            return
+                await request.Node.Leaderless!.CheckRowsAsync(table, RejectUnlessAllFit, deadline.Token) is { } problem
+                ? Reject(problem)
+                : null;
         }
 
         _isAdmitted = await request.Node.Definitions.RowChecks.EnterAsync(table.Name, cost: 1, deadline.Token);
@@ -146,40 +148,12 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             check.After.Name
         );
 
-    /// <summary>
-    /// Checks a table without a leader by reading a majority of its replicas. Its rows can't be patched, so one that
-    /// needs a patch rejects the definition.
-    /// </summary>
-    private async ValueTask<Problem?> ReadReplicasAsync(Deadline deadline)
-    {
-        var majority = new RowOptions(R: RowOptions.Majority, Sloppy: false);
-        for (KeyRange? rest = KeyRange.All; rest is { } range; )
-        {
-            var (page, refusal) = await request.Node.Leaderless!.Pages.ReadAsync(
-                table,
-                range,
-                descending: false,
-                majority,
-                deadline.Token
-            );
-            if (refusal is not null)
-            {
-                return ReplicaRejections.Of(refusal);
-            }
-
-            foreach (var check in checks)
-            {
-                if (page!.Rows.Any(row => !check.Fits(row.Row.Value, out var patch) || patch is not null))
-                {
-                    return HasOldValues(check);
-                }
-            }
-
-            rest = page!.Rest;
-        }
-
-        return null;
-    }
+    /// <summary>The rows of a table without a leader can't be patched, so they must fit as they are.</summary>
+    private Problem? RejectUnlessAllFit(IEnumerable<ReadOnlyMemory<byte>> values) =>
+        checks.FirstOrDefault(check => values.Any(value => !check.Fits(value, out var patch) || patch is not null))
+            is { } failed
+            ? HasOldValues(failed)
+            : null;
 
     /// <summary>
     /// Checks the rows that have changed since the last pass, and with <paramref name="patches"/> patches them in

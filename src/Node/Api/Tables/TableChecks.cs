@@ -68,4 +68,20 @@ internal static class TableChecks
             )
             : null;
     }
+
+    /// <summary>Rejects a read of a table without a leader at an earlier revision.</summary>
+    public static Problem NoHistory() =>
+        Problem.Malformed(
+            "rev",
+            "rev applies only to tables with a leader: this one has no history, "
+                + "and keeps the newest version alone; leave rev out, or use a table with a leader"
+        );
+
+    /// <summary>Rejects the delete of a range in a table without a leader.</summary>
+    public static Problem NoRangeDelete(Table table) =>
+        Problem.Malformed(
+            "method",
+            $"a range is removed at one moment, which needs a table with a leader; "
+                + $"in {table.Name} remove the rows one by one, or drop the table and create it again"
+        );
 }

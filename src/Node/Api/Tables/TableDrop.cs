@@ -1,6 +1,5 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -8,8 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>Removes a table and all of its rows, in one revision.</summary>
 internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(table, KeyRange.All)
 {
-    private static readonly TimeSpan _maxWaitForAllReplicas = TimeSpan.FromSeconds(1);
-
     /// <summary>
     /// Deletes the table's definition if the precondition holds. The base class adds the removal of the rows. Otherwise
     /// it reads the definition's revision, for the error message.
@@ -90,34 +87,6 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
             return dropped;
         }
 
-        var layout = PlacementRows.Find(rows, old, before);
-        return new Result.Pending(AwaitReplicasAsync(request, old.Created, layout, dropped));
-    }
-
-    /// <summary>
-    /// Waits until a majority of the replicas know of the drop, and briefly for the others. <paramref name="created"/>
-    /// is the table's id, and <paramref name="layout"/> is null unless it was a placed table.
-    /// </summary>
-    private static async Task<Result> AwaitReplicasAsync(
-        RequestContext request,
-        long created,
-        TableLayout? layout,
-        Result.Dropped dropped
-    )
-    {
-        using var deadline = request.StartDeadline();
-        var waitForAll = TimeSpan.FromTicks(Math.Min(_maxWaitForAllReplicas.Ticks, deadline.Remaining.Ticks / 2));
-        return await request.Node.Leaderless!.Drops.WaitAsync(created, layout, waitForAll, deadline.Token)
-            ? dropped
-            : new Result.Rejected(
-                new Problem(
-                    ProblemCode.DurabilityTimeout,
-                    "the table is dropped, but too few of its replicas know that yet"
-                )
-                {
-                    Outcome = ProblemOutcome.Applied,
-                    Revision = dropped.Revision,
-                }
-            );
+        return new Result.Pending(request.Node.Leaderless!.ConfirmDropAsync(request, rows, old, dropped));
     }
 }

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
@@ -59,8 +58,8 @@ internal partial class TablePut
         var node = request.Node.Leaderless;
         var size = new ClusterSize(
             // A node without the service for such tables does not know the voters, and accepts any n.
-            Voters: node?.Replicas ?? options.N ?? int.MaxValue,
-            Members: _mayPlace ? node!.Placement.MembersWithWeight : 0,
+            Voters: node?.Voters ?? options.N ?? int.MaxValue,
+            Members: _mayPlace ? node!.MembersWithWeight : 0,
             SupportsPlacement: _mayPlace,
             HasIdsLeft: HasPlacedTableIdsLeft(request.Node)
         );
@@ -76,7 +75,7 @@ internal partial class TablePut
             return null;
         }
 
-        if (node!.Placement.FirstLayout(options.N!.Value, options.Partitions, table) is not { } first)
+        if (node!.PlaceNewTable(table, options.N!.Value, options.Partitions) is not { } first)
         {
             return new Problem(
                 ProblemCode.TooFewCopies,
@@ -87,7 +86,7 @@ internal partial class TablePut
             };
         }
 
-        layout = [PlacementRows.Put(table, first)];
+        layout = [first];
         return null;
     }
 }

@@ -2,7 +2,6 @@ using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions;
@@ -91,7 +90,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             // AllowAsync raises the state version for an entry format, and returns the rejection or null. In a new
             // cluster this first call decides the state version, which WantsPlacement depends on.
             var rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
-            if (rejection is null && WantsPlacement(request, requested, voters: leaderless.Replicas))
+            if (rejection is null && WantsPlacement(request, requested, leaderless.Voters))
             {
                 rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
                 var hasId = RequestRouter.Find(request.Node, table) is not null || HasPlacedTableIdsLeft(request.Node);
@@ -107,7 +106,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             if (_mayPlace)
             {
                 // The first layout needs to know which members respond. Leave half of the time for the proposal.
-                await leaderless.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
+                await leaderless.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
             }
         }
 
@@ -153,8 +152,8 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         _ = Specify(RequestRouter.Find(request.Node, table), ref specified);
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } leaderless)
         {
-            _mayPlace = WantsPlacement(request, requested, voters: leaderless.Replicas);
-            await leaderless.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
+            _mayPlace = WantsPlacement(request, requested, leaderless.Voters);
+            await leaderless.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
         }
 
         var rejection = Prepare(request).Rejection;
@@ -193,14 +192,11 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(placementProblem);
         }
 
-        definition = specified.HasRule ? definition : SharingChange.ResumeRule(rows, existing?.Definition, definition);
-        if (SharingChange.ValidateAndApply(rows, existing, isForced, ref definition) is { } sharingError)
+        if (request.Node.Sites.DecideSharing(rows, existing, specified, isForced, ref definition) is { } sharingError)
         {
             return Plan.Reject(TableConflict(sharingError));
         }
 
-        // When the sharing ends, the columns keep their merge rules.
-        definition = SharingChange.RetainMergeRules(rows, existing?.Definition, definition);
         if (
             PreconditionHolds(request, existing)
             && MergeDefinition.CheckNewSums(existing?.Definition, definition, checks) is { } sumError
@@ -209,15 +205,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(TableConflict(sumError));
         }
 
-        var forcedAt = isForced ? rows.Position.Revision : (long?)null;
-        var now = UnixTime.ToMicroseconds(request.Node.Time.GetUtcNow());
-        definition = SharingChange.RecordEnd(
-            existing?.Definition,
-            definition,
-            now,
-            isImplied: !specified.HasSites,
-            forcedAt
-        );
         var wasShared = existing is { Definition.Sites.IsEmpty: false };
         _endsSharing = wasShared && definition.Sites.IsEmpty;
         CollectWarnings(request, rows, existing, requested, definition);
@@ -294,9 +281,12 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return unfit;
         }
 
+        var omitsSharing =
+            !existing.Definition.Sites.IsEmpty && !specified.HasSites && specified.Definition.Leaderless is null;
+        var namesRevision = request.Options is { IfMatch.Any: false };
         if (
-            KeepsSharing(request, existing.Definition, requested)
-            && SharingChange.InheritSharing(existing.Definition, ref requested) is { } error
+            omitsSharing
+            && request.Node.Sites.InheritSharing(existing.Definition, namesRevision, ref requested) is { } error
         )
         {
             return error;
@@ -319,7 +309,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return impossible;
         }
 
-        var isDeliberate = NamedColumn is not null || request.Options is { IfMatch.Any: false };
+        var isDeliberate = NamedColumn is not null || namesRevision;
         if (before.IsEnsured && !isDeliberate && DefinitionChange.CheckEnsured(before, merged) is { } narrowing)
         {
             return narrowing;
@@ -362,7 +352,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             existing is null
             && definition.Leaderless is { Partitions: > 0 }
             && requested.Leaderless is { Partitions: 0 } requestedSettings
-            && requestedSettings.N == request.Node.Leaderless?.Replicas;
+            && requestedSettings.N == request.Node.Leaderless?.Voters;
         _notes = DefinitionNotes.Of(specified, existing?.Definition, definition);
         var hidden = HiddenColumns.WarningsOf(rows, table, existing?.Definition, definition);
         var erased = Erased.Select(static name => $"the hidden values of a former column {name} were erased");
@@ -428,18 +418,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         return isPlain && !wasShared
             ? EntryCodec.EncodeTransaction(define)
             : EntryCodec.EncodeTransactionWithFormat(FormatOf(definition), define);
-    }
-
-    /// <summary>
-    /// Whether a definition without <c>sites</c> leaves the table shared. It ends the sharing only if that can be its
-    /// one purpose: the caller has read the definition, names its revision in If-Match, and changes nothing else. Any
-    /// other caller may be a migration or a starting service that knows nothing of the sharing.
-    /// </summary>
-    private bool KeepsSharing(RequestContext request, TableDefinition before, TableDefinition requested)
-    {
-        var omitsSharing = !before.Sites.IsEmpty && !specified.HasSites && specified.Definition.Leaderless is null;
-        var namesRevision = request.Options is { IfMatch.Any: false };
-        return omitsSharing && !(namesRevision && SharingChange.OnlyLacksSharing(before, requested));
     }
 
     private static byte FormatOf(TableDefinition definition) =>

@@ -165,7 +165,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
                 ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MaxItems);
             if (fault is null)
             {
-                return SharedTransactionSize.Check(request.Node, rows, tables.Values, transaction);
+                return request.Node.Sites.CheckSize(rows, tables.Values, transaction);
             }
         }
 

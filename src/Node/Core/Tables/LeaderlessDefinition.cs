@@ -264,4 +264,7 @@ internal static class LeaderlessDefinition
             ? null
             : new ValidationError("", "is a number of replicas from 1 on, " + "\"majority\" or \"all\"");
     }
+
+    /// <summary>The steps that a patch of a row may have. A name's index is its <c>StepKind</c>.</summary>
+    public static readonly string[] StepNames = ["patch", "add", "addElement", "removeElement"];
 }

@@ -29,6 +29,9 @@ internal sealed record LeaderlessSettings(int? W = null, int? R = null, bool Slo
     /// <summary>The value that means all replicas, however many there are.</summary>
     public const int All = -1;
 
+    /// <summary>As the w or r of a request: more than half of the replicas, however many there are.</summary>
+    public const int Majority = -2;
+
     /// <summary>How many partitions a placed table has; 0 for a table of all voters.</summary>
     public int Partitions { get; init; }
 

@@ -72,7 +72,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
     /// Whether a request is a document's WebSocket handshake. A browser hides the status of a failed handshake from the
     /// page, so such a request is rejected through <see cref="RejectAsync"/>.
     /// </summary>
-    public bool Recognize(Call call) => IsForDocument(call) && EditorSocket.Recognize(call.Http);
+    public bool Recognize(Call call) => IsForDocument(call) && WebSocketConnections.Recognize(call.Http);
 
     /// <summary>Accepts the handshake, and closes the socket with the problem's close code.</summary>
     public ValueTask RejectAsync(Call call, Problem problem) => EditorSocket.RejectAsync(call, problem);

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Features.Etcd.Access;
 using RaftCluster.Node.Features.Etcd.Rows;
 using RaftCluster.Node.Features.Etcd.Upkeep;
@@ -112,7 +111,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     {
         var method = _methods.Json.GetValueOrDefault(name);
         // The gateway also serves streams over a WebSocket. Recognize tells whether the request opens one.
-        if (method is { IsStream: true } && EditorSocket.Recognize(call.Http))
+        if (method is { IsStream: true } && WebSocketConnections.Recognize(call.Http))
         {
             await RespondWithSocketAsync(call, method);
             return;

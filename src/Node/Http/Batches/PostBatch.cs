@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Http.Sites;
 
 namespace RaftCluster.Node.Http.Batches;
 
@@ -39,7 +38,7 @@ internal static class PostBatch
             if (problem is null && call.Options.OtherSites is not null)
             {
                 var tables = items.SelectMany(static item => item.Input.Tables()).Select(static named => named.Table);
-                problem = await call.Api.SiteWaits.WaitAsync(call, tables.Distinct());
+                problem = await call.Api.Sites.Sessions.WaitAsync(call, tables.Distinct());
             }
 
             // The caller's JWT may have expired while the body arrived. It may still write then, but gets no rows.
@@ -59,9 +58,15 @@ internal static class PostBatch
                 problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
             );
 
-            // Serve the batch here, unless only another site may write its rows (their home).
+            if (problem is not null)
+            {
+                await call.RejectAsync(problem);
+                return;
+            }
+
             await (
-                problem is not null ? call.RejectAsync(problem) : HomeRequest.BatchAsync(call, items, request!.Body)
+                call.Api.SharedRows.TryBatchAtHome(call, items, request!.Body)
+                ?? BatchWrite.RunAsync(call, items, request.Body).AsTask()
             );
         }
     }

@@ -39,7 +39,7 @@ internal static class ChangeMembers
         // A member's zone and weight belong to the placement of tables, and are no change of Raft's configuration.
         if (problem is null && MemberInput.SpecifiesPlacement(fields!))
         {
-            await SetPlacementAsync(call, fields!, body);
+            await call.Api.LeaderlessRows.PlaceMemberAsync(call, Routes.MemberOf(call), fields!, body);
             return;
         }
 
@@ -88,14 +88,6 @@ internal static class ChangeMembers
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
         return call.EndAsync(body);
-    }
-
-    private static ValueTask SetPlacementAsync(Call call, Dictionary<string, string> fields, byte[] body)
-    {
-        var member = Routes.MemberOf(call);
-        return MemberInput.ReadPlacement(member, fields, out var zone, out var weight) is { } error
-            ? call.RejectAsync(error)
-            : PlacementRequests.SetMemberAsync(call, member, zone, weight, body);
     }
 
     private static Problem? CheckName(Call call) =>

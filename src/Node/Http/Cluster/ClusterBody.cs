@@ -1,6 +1,5 @@
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Platform.Configuration;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
@@ -120,7 +119,7 @@ internal sealed record DiskBody(
 internal sealed record BackupBody(
     [Described("The folder, or the URL of the bucket.")] string Folder,
     [Described("The newest one; absent while there is none.")] string? File,
-    [Described(Values = [BackupHeader.Full, BackupHeader.Increment])] string? Kind,
+    [Described(Values = ["full", "increment"])] string? Kind,
     DateTime? At,
     [Described("The revision that it reaches.")] long? Revision,
     long? Bytes,

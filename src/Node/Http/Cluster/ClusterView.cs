@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Space;
@@ -64,13 +63,13 @@ internal static class ClusterView
             HttpCodes.Text(status.Failover),
             status.IsDrained,
             status.Rebuilding,
-            api.Leaderless?.IncompleteTables ?? 0,
+            IncompleteCopies: 0,
             status.Configuration,
             Disk: usage is null ? null : ToBody(space!, usage),
             HttpCodes.Text(status.DiskHealth),
             status.DiskProblem,
             Members: [.. status.Members.Select(member => ToBody(member, status.LastIndex))],
-            Backup: api.Backups.Report is { } report ? ToBody(report, api.Leaderless?.TableCount) : null,
+            Backup: null,
             Load: new(
                 LatencyBody.Of(load.Reads.Read()),
                 LatencyBody.Of(load.Writes.Read()),
@@ -78,6 +77,7 @@ internal static class ClusterView
                 LatencyBody.Of(api.Diagnosis.Syncs.Read())
             )
         );
+        body = api.Features.Aggregate(body, static (cluster, feature) => feature.Describe(cluster));
         return JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterBody);
     }
 
@@ -99,35 +99,6 @@ internal static class ClusterView
             usage.Aside,
             usage.Backups,
             usage.Other
-        );
-    }
-
-    private static BackupBody ToBody(BackupReport report, int? leaderlessTables)
-    {
-        var newest = report.Newest;
-        var segments = report.Segments;
-        return new(
-            report.Folder,
-            newest?.Name,
-            newest?.Kind,
-            newest?.CreatedAt.UtcDateTime,
-            newest?.Revision,
-            newest?.Bytes,
-            report.Next?.UtcDateTime,
-            report.AnyError,
-            report.IsEncrypted,
-            segments?.ArchivedRevision,
-            segments is null ? null : Math.Round(segments.Lag.TotalSeconds, digits: 3),
-            segments?.Every.TotalSeconds,
-            report.Upload is { } upload
-                ? new BackupUploadBody(
-                    PreparedBackup.NameOf(upload.Header, report.IsEncrypted),
-                    upload.WrittenBytes,
-                    upload.ExpectedBytes is > 0 and var expected ? expected : null
-                )
-                : null,
-            leaderlessTables > 0 ? leaderlessTables : null,
-            report.RemovalError
         );
     }
 

@@ -7,6 +7,8 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /livez</c> and <c>/readyz</c>: whether the process works, and whether it can serve.</summary>
 internal static class HealthPages
 {
+    public const string Sites = "sites";
+
     private const string Leaderless = "leaderless";
 
     private static readonly TimeSpan _confirmTimeout = TimeSpan.FromMilliseconds(250);
@@ -19,7 +21,7 @@ internal static class HealthPages
     public static ValueTask RespondWithReadyAsync(Call call)
     {
         // With ?leaderless, only the checks run that tables without a leader need.
-        var ofSites = call.Query.TakeFlag("sites", out var withSites);
+        var ofSites = call.Query.TakeFlag(Sites, out var withSites);
         if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites) is { } problem)
         {
             return call.RejectAsync(problem);
@@ -43,11 +45,15 @@ internal static class HealthPages
                 var probesDisk = !excluded.Contains("store");
                 var checks = leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk, maxStaleness);
                 return withSites
-                    ? [.. checks, await SiteReadiness.CheckAsync(call, asksLeader: !excluded.Contains("leader"))]
+                    ?
+                    [
+                        .. checks,
+                        await call.Api.SharedRows.CheckLinksAsync(call, asksLeader: !excluded.Contains("leader")),
+                    ]
                     : checks;
             },
             Leaderless,
-            SiteReadiness.Name
+            Sites
         );
     }
 

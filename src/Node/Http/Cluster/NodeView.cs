@@ -27,9 +27,11 @@ internal static class NodeView
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
-        return call.EndAsync(
-            JsonSerializer.SerializeToUtf8Bytes(Read(api, ReadFailedIndexes(call)), ResponseJson.Default.NodeBody)
+        var body = api.Features.Aggregate(
+            Read(api, ReadFailedIndexes(call)),
+            static (node, feature) => feature.Describe(node)
         );
+        return call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.NodeBody));
     }
 
     /// <summary>Handles <c>GET /v1/node/log</c>.</summary>
@@ -88,7 +90,7 @@ internal static class NodeView
                 static error => new InternalErrorBody(error.Source, error.Reason, error.At, error.Count)
             ),
             FailedIndexes: failedIndexes,
-            Copies: ReadReplica(api),
+            Copies: null,
             Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(
                     certificate.Subject,
@@ -142,68 +144,4 @@ internal static class NodeView
     /// <summary>Converts microseconds since 1970; null for 0, which means never.</summary>
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? UnixTime.FromMicroseconds(microseconds) : null;
-
-    /// <summary>
-    /// The state of this node's replicas of tables without a leader; null if there are no such tables, and no files
-    /// with rows that it has set aside.
-    /// </summary>
-    private static OwnCopyBody? ReadReplica(HttpServices api)
-    {
-        if (api.Leaderless is not { } node || (node.Tables.Leaderless.Count == 0 && node.LostFiles.Length == 0))
-        {
-            return null;
-        }
-
-        var pendingHints = node.PendingHints;
-        return new(
-            node.IncompleteTables,
-            api.Options.CompareEvery.TotalMilliseconds,
-            Peers:
-            [
-                .. node.ComparisonAges.Select(peer => new CopyPeerBody(
-                    peer.Node,
-                    pendingHints.GetValueOrDefault(peer.Node),
-                    ComparedAgoMs: Math.Round(peer.Age.TotalMilliseconds)
-                )),
-            ],
-            Placed: ReadPlacedTables(api, node),
-            node.LostFiles
-        );
-    }
-
-    /// <summary>The status of each placed table. Only the leader reports it.</summary>
-    private static PlacedBody[] ReadPlacedTables(
-        HttpServices api,
-        RaftCluster.Node.Replication.Leaderless.LeaderlessNode node
-    )
-    {
-        if (api.Consensus.Leadership.Role != RaftCluster.Node.Consensus.Role.Leader)
-        {
-            return [];
-        }
-
-        // A table that was just dropped has no report, and OfType skips that null.
-        var reports = node
-            .Tables.Placed.Select(node.Placement.Report)
-            .OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>();
-        return
-        [
-            .. reports.Select(report => new PlacedBody(
-                report.Table.Name,
-                Unsettled: report.Moving + report.Waiting,
-                report.IsPaused,
-                [.. report.Warnings],
-                report.CountUnavailable(ReachableMembers(api))
-            )),
-        ];
-    }
-
-    /// <summary>This node, and the members that responded to it within five election timeouts.</summary>
-    private static HashSet<string> ReachableMembers(HttpServices api) =>
-        [
-            api.Options.Node,
-            .. api
-                .Consensus.Status.Members.Where(member => member.LastContact < 5 * api.Options.ElectionTimeout)
-                .Select(member => member.Member.Id),
-        ];
 }

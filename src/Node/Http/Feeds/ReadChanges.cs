@@ -49,13 +49,13 @@ internal static class ReadChanges
         {
             // A feed that continues need not wait, because it gets those changes as events when they arrive. But its
             // position must be a revision of this site, so the session's last response must have come from here.
-            problem = SiteWaits.RejectIfJustArrived(call, "the position of a feed") ?? problem;
+            problem = SessionCheck.RejectIfJustArrived(call, "the position of a feed") ?? problem;
         }
         else if (problem is null)
         {
-            var tables = query.Filter.TableName is { } table ? [table] : api.Sessions.Progress.SharedTables;
+            var tables = query.Filter.TableName is { } table ? [table] : api.Sites.Sessions.SharedTables;
             var wait = call.Options.Wait > TimeSpan.Zero ? call.Options.Wait : api.Options.Wait;
-            problem = await api.SiteWaits.WaitAsync(call, tables, wait);
+            problem = await api.Sites.Sessions.WaitAsync(call, tables, wait);
         }
 
         await (problem is null ? VerifySessionIfAheadAsync(call, query) : call.RejectAsync(problem));

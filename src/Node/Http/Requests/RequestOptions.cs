@@ -2,6 +2,7 @@ using Microsoft.Extensions.Primitives;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
 
@@ -181,7 +182,7 @@ internal sealed class RequestOptions : CallerOptions
             case RequestOption.IdempotencyKey:
                 return SetIdempotencyKey(name, value);
             case RequestOption.W or RequestOption.R or RequestOption.Sloppy or RequestOption.Resolve:
-                return Leaderless.ReplicaParameters.Set(Replicas ??= new ReplicaOptions(name), option, name, value);
+                return ReplicaOptionParser.Set(Replicas ??= new ReplicaOptions(name), option, name, value);
             case RequestOption.Site when value is "home" or "here":
                 Site = value == "home" ? SiteChoice.Home : SiteChoice.Here;
                 return null;
@@ -205,7 +206,7 @@ internal sealed class RequestOptions : CallerOptions
     private Problem? SetSendingSite(string name, string value)
     {
         var words = value.Split(' ');
-        var claim = Replication.Sites.SiteClaims.Read(words[^1]);
+        var claim = SiteIds.ReadClaim(words[^1]);
         From = (claim is null ? words : words[..^1]) switch
         {
             [var site] => new SendingSite(site, Hash: null, claim ?? default),

@@ -1,11 +1,8 @@
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Indexes;
-using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
-using RaftCluster.Node.Http.SignIn;
-using RaftCluster.Node.Http.Sites;
 
 namespace RaftCluster.Node.Http;
 
@@ -29,13 +26,6 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(LeadershipBody))]
 [JsonSerializable(typeof(DrainedBody))]
 [JsonSerializable(typeof(NodeBody))]
-[JsonSerializable(typeof(SitesBody))]
-[JsonSerializable(typeof(CopiesBody))]
-[JsonSerializable(typeof(ComparedBody))]
-[JsonSerializable(typeof(PlacementBody))]
-[JsonSerializable(typeof(HoldersBody))]
-[JsonSerializable(typeof(PausedBody))]
-[JsonSerializable(typeof(LoadedBody))]
 [JsonSerializable(typeof(CompactedBody))]
 [JsonSerializable(typeof(LeaseStateBody))]
 [JsonSerializable(typeof(LeaseListBody))]

@@ -6,11 +6,8 @@ using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Batches;
 using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Http.Indexes;
-using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
-using RaftCluster.Node.Http.SignIn;
-using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
@@ -57,9 +54,6 @@ internal static class ResultResponses
             IndexVerified verified => IndexEndpoint.WriteResponseAsync(call, verified),
             Result.TokenFound found => ReadTokens.WriteResponseAsync(call, found),
             Result.TokensListed listed => ReadTokens.WriteResponseAsync(call, listed),
-            Result.IssuerFound found => IssuerResponses.WriteAsync(call, found),
-            Result.IssuerDefined defined => IssuerResponses.WriteAsync(call, defined),
-            Result.IssuersListed listed => IssuerResponses.WriteAsync(call, listed),
             Result.LockFound found => ReadLock.WriteResponseAsync(call, found),
             Result.LocksListed listed => ReadLocks.WriteResponseAsync(call, listed),
             Result.LeaseTime kept => RenewLease.WriteResponseAsync(call, kept),
@@ -67,21 +61,8 @@ internal static class ResultResponses
             Result.LeasesListed listed => ReadLeases.WriteResponseAsync(call, listed),
             Result.MembersListed listed => ChangeMembers.WriteResponseAsync(call, listed),
             Result.LeaderReported led => LeadershipResponse.WriteResponseAsync(call, led),
-            Result.BackupReady ready => SendBackup.WriteResponseAsync(call, ready),
-            Result.SitePageRead read => SiteFeed.WriteResponseAsync(call, read),
-            Result.SitesListed listed => SiteList.WriteResponseAsync(call, listed),
             Result.VersionsFound found => VersionResponses.WriteResponseAsync(call, found),
             Result.ConflictsListed listed => ConflictList.WriteResponseAsync(call, listed),
-            Result.ReplicaRowFound found => LeaderlessRowEndpoint.WriteResponseAsync(call, found),
-            Result.ReplicaRowWritten written => LeaderlessRowEndpoint.WriteResponseAsync(call, written),
-            Result.ReplicaRowRemoved removed => LeaderlessRowEndpoint.WriteResponseAsync(call, removed),
-            Result.ReplicaRange range => LeaderlessRowsEndpoint.WriteResponseAsync(call, range),
-            Result.ReplicasListed listed => TableReplicas.WriteResponseAsync(call, listed),
-            Result.ReplicasCompared compared => TableReplicas.WriteResponseAsync(call, compared),
-            Result.PlacementFound found => TablePlacement.WriteResponseAsync(call, found),
-            Result.HoldersFound found => TablePlacement.WriteResponseAsync(call, found),
-            Result.MovesPaused moves => TablePlacement.WriteResponseAsync(call, moves),
-            Result.RowsLoaded loaded => TablePlacement.WriteResponseAsync(call, loaded),
             Result.NotLeader => RejectForwardedAsync(call),
             Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
             Result.Abandoned => AbortAsync(call),

@@ -1,6 +1,5 @@
 using System.Globalization;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
@@ -55,10 +54,11 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
             return call.RejectAsync(foreign);
         }
 
+        // The table may have been created without a leader while this request was on its way.
         if (RequestRouter.Leaderless(call.Api, rangeQuery.Table) is { } leaderless)
         {
             view.Dispose();
-            return ReadFromReplicasAsync(call, leaderless);
+            return call.Api.Leaderless!.ReadRangeAsync(call, leaderless, rangeQuery);
         }
 
         var scan = new RangeScan(rangeQuery, this);
@@ -88,14 +88,6 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
 
         return StreamAsync(call, scan, view, revision, isJsonLines);
     }
-
-    /// <summary>
-    /// Serves the rare case that the table was created without a leader while this request was on its way.
-    /// </summary>
-    private ValueTask ReadFromReplicasAsync(Call call, Table table) =>
-        ReplicaOptions.OfRead(call, table, n: null, out var options) is { } error
-            ? call.RejectAsync(error)
-            : ReplicaScan.RunAsync(call, table, rangeQuery, options);
 
     private static async ValueTask CountAsync(Call call, RangeScan scan, IRowReader view, long revision)
     {

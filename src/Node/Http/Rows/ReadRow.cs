@@ -52,7 +52,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             // Neither a row nor an error: the table has no leader, so its replicas must be queried.
             if (row is null)
             {
-                return Leaderless.LeaderlessRowEndpoint.GetAsync(call, found!);
+                return call.Api.LeaderlessRows.ServeRowsAsync(call, found!);
             }
 
             // There is no memory for the response now: wait for it, and then read the row again.

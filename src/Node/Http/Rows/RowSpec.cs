@@ -1,3 +1,4 @@
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -76,7 +77,7 @@ internal static class RowSpec
     private static readonly Schema _step = Named(
         "RowStep",
         ObjectOf(
-                Required("op", Words(Api.RowSteps.Names)),
+                Required("op", Words(LeaderlessDefinition.StepNames)),
                 Optional("column", Text, "For add, a sum column; for addElement and removeElement, a set column."),
                 Optional("by", Number, "The amount of add; 1 when absent."),
                 Optional("value", Any, "The element, or the object that patch merges into the row.")

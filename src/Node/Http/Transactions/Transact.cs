@@ -1,8 +1,6 @@
 using System.Buffers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Http.Leaderless;
-using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
@@ -62,15 +60,15 @@ internal static class Transact
                 // It only reads, so it is served from a view, without a log entry.
                 await TransactionRead.RespondAsync(call, input!, request!.Body);
             }
-            else if (ReplicaTransaction.TableOf(call, input!) is { } table)
-            {
-                // It only adds to sums in one row of a table without a leader.
-                await RunLeaderlessAsync(call, table, input!, request!.Body);
-            }
             else
             {
-                // The usual case: it goes through the log, here or at the home site of its rows.
-                await HomeRequest.TransactAsync(call, input!, request!.Body);
+                // Usually it goes through this cluster's log.
+                var body = request!.Body;
+                await (
+                    call.Api.LeaderlessRows.TryTransact(call, input!, body)
+                    ?? call.Api.SharedRows.TryTransactAtHome(call, input!, body)
+                    ?? WritePath.RunAsync(call, new TransactionWrite(input!), body).AsTask()
+                );
             }
         }
     }
@@ -103,7 +101,7 @@ internal static class Transact
                 .FirstOrDefault(static covers => covers is not null);
         }
 
-        return call.Api.SiteWaits.WaitAsync(call, tables);
+        return call.Api.Sites.Sessions.WaitAsync(call, tables);
     }
 
     /// <summary>Rejects a header such as <c>If-Match</c>; null if the request has none.</summary>
@@ -205,9 +203,4 @@ internal static class Transact
             await Task.Yield();
         }
     }
-
-    private static ValueTask RunLeaderlessAsync(Call call, Table table, TransactionInput input, byte[] body) =>
-        RequestBody.ReserveForDefaults(call, table) is { } problem
-            ? call.RejectAsync(problem)
-            : ReplicaTransaction.RunAsync(call, table, input, body, ReplicaParameters.RetryInfoOf(call));
 }

@@ -476,7 +476,7 @@ internal static class Series
 
     /// <summary>All metrics of the core, including those of storage and replication.</summary>
     public static IReadOnlyList<SeriesDefinition> All =>
-        [.. _all, .. FailuresCollector.All, .. ClockCollector.All, .. StorageSeries.All, .. ReplicationSeries.All];
+        [.. _all, .. FailuresCollector.All, .. ClockCollector.All, .. StorageSeries.All];
 
     private static SeriesDefinition Gauge(string name, string help, int maxLabelSets = 1, params string[] labels) =>
         _all.Gauge(name, help, maxLabelSets, labels);

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Operations.Supervision;
@@ -8,15 +7,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Operations.Metrics;
 
 /// <summary>
-/// Collects the metrics of readiness, staleness, the certificate, the change feed's readers, and backups.
+/// Collects the metrics of readiness, staleness, the certificate, and the change feed's readers.
 /// </summary>
-internal sealed class ServingCollector(
-    NodeOptions options,
-    Health health,
-    Freshness freshness,
-    ChangeHub feeds,
-    BackupSource backups
-) : ICollector
+internal sealed class ServingCollector(NodeOptions options, Health health, Freshness freshness, ChangeHub feeds)
+    : ICollector
 {
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
@@ -32,10 +26,6 @@ internal sealed class ServingCollector(
         }
 
         CollectFeeds(writer);
-        if (backups.Report is { } report)
-        {
-            CollectBackups(writer, report);
-        }
 
         return default;
     }
@@ -75,16 +65,5 @@ internal sealed class ServingCollector(
         return changes.NextTransaction()
             ? Math.Max(0, (feeds.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds - (changes.Time / 1e6))
             : 0;
-    }
-
-    private void CollectBackups(MetricsWriter writer, BackupReport report)
-    {
-        writer.Set(StorageSeries.BackupInterval, options.BackupEvery.TotalSeconds);
-        writer.Set(StorageSeries.BackupFailing, report.AnyError is not null);
-        writer.Set(StorageSeries.BackupTime, report.Newest?.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
-        writer.Set(StorageSeries.BackupSize, report.Newest?.Bytes);
-        writer.Set(StorageSeries.BackupRevision, report.Newest?.Revision);
-        writer.Set(StorageSeries.ArchiveInterval, report.Segments?.Every.TotalSeconds);
-        writer.Set(StorageSeries.ArchiveLag, report.Segments?.Lag.TotalSeconds);
     }
 }

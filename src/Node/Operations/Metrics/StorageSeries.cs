@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Operations.Metrics;
 
-/// <summary>The metrics of the log, RocksDB, the disk and backups.</summary>
+/// <summary>The metrics of the log, RocksDB, the disk and conflicts.</summary>
 internal static class StorageSeries
 {
     private static readonly SeriesList _all = [];
@@ -155,35 +155,20 @@ internal static class StorageSeries
         "Whether the last pass of scrubbing found a damaged or unreadable file."
     );
 
-    // Scheduled backups.
-    public static readonly SeriesDefinition BackupInterval = _all.Gauge(
-        "raftcluster_backup_interval_seconds",
-        "Interval between scheduled backups; missing without scheduled backups."
+    // Conflicts.
+    public static readonly SeriesDefinition ConflictsFound = _all.Counter(
+        "raftcluster_conflicts_total",
+        "Concurrently written row versions that the node detected, by the table's conflict strategy.",
+        maxLabelSets: 5,
+        "strategy"
     );
-    public static readonly SeriesDefinition BackupTime = _all.Gauge(
-        "raftcluster_backup_last_success_timestamp_seconds",
-        "Time of the latest backup, in seconds since the Unix epoch."
+    public static readonly SeriesDefinition ConflictsOpen = _all.Gauge(
+        "raftcluster_conflicts_open",
+        "Rows that have several versions, until a writer replaces them."
     );
-    public static readonly SeriesDefinition BackupSize = _all.Gauge(
-        "raftcluster_backup_last_size_bytes",
-        "Size of the latest backup."
-    );
-    public static readonly SeriesDefinition BackupRevision = _all.Gauge(
-        "raftcluster_backup_last_revision",
-        "The last revision that the latest backup contains."
-    );
-    public static readonly SeriesDefinition BackupFailing = _all.Gauge(
-        "raftcluster_backup_failing",
-        "1 when the last backup attempt failed; missing without scheduled backups."
-    );
-    public static readonly SeriesDefinition ArchiveInterval = _all.Gauge(
-        "raftcluster_archive_interval_seconds",
-        "Interval at which new revisions are archived; missing without --archive-every."
-    );
-    public static readonly SeriesDefinition ArchiveLag = _all.Gauge(
-        "raftcluster_archive_lag_seconds",
-        "Time since the archive was last up to date, except for tables without a leader; missing without "
-            + "--archive-every."
+    public static readonly SeriesDefinition ConflictsLost = _all.Gauge(
+        "raftcluster_conflicts_lost",
+        "Retained row versions of shared tables that lost a conflict."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

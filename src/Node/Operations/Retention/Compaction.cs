@@ -17,8 +17,7 @@ internal static class Compaction
         RetentionPolicy policy,
         DateTimeOffset now,
         bool isDiskLow = false
-    ) =>
-        HeldHistory.Of(rows, holders, HeldHistory.FloorOf(rows, policy, now), now, isDiskLow, policy.SiteBacklog).Floor;
+    ) => HeldHistory.Of(rows, holders, HeldHistory.FloorOf(rows, policy, now), now, isDiskLow).Floor;
 
     /// <summary>
     /// The transaction that drops history older than a revision. It has no effect if that was dropped already.

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Changes;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Operations.Retention;
@@ -22,14 +21,12 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
     /// <param name="floor">The requested floor.</param>
     /// <param name="now">The cluster's time.</param>
     /// <param name="isDiskLow">Whether a voter's disk is low.</param>
-    /// <param name="siteBacklog">The maximum age of history that other sites hold; null if they hold none.</param>
     public static HeldHistory Of(
         IRowReader rows,
         IEnumerable<IHistoryHolder> features,
         long floor,
         DateTimeOffset now,
-        bool isDiskLow,
-        TimeSpan? siteBacklog = null
+        bool isDiskLow
     )
     {
         if (isDiskLow)
@@ -39,10 +36,6 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
 
         var lowest = floor;
         var holders = new List<string>();
-        if (siteBacklog is { } backlog && SiteBacklog.OldestNeeded(rows) is { } unconfirmed)
-        {
-            lowest = FloorFor(unconfirmed, backlog);
-        }
 
         foreach (var hold in features.SelectMany(feature => feature.HoldsIn(rows)))
         {

@@ -5,6 +5,9 @@ namespace RaftCluster.Node.Operations.Retention;
 /// <summary>A feature whose readers need old revisions, which a compaction must therefore retain.</summary>
 public interface IHistoryHolder
 {
+    /// <summary>Whether it limits only the automatic compaction, and none that a client requests.</summary>
+    bool YieldsToRequests => false;
+
     /// <summary>Lists its readers. It reads only the given rows, so it works on any node.</summary>
     IEnumerable<HistoryHold> HoldsIn(IRowReader rows);
 

@@ -6,11 +6,6 @@ namespace RaftCluster.Node.Operations.Retention;
 public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
 {
     /// <summary>
-    /// How long revisions stay beyond these bounds when another site still needs them; null for not at all.
-    /// </summary>
-    public TimeSpan? SiteBacklog { get; init; }
-
-    /// <summary>
     /// The oldest revision to retain. The revision that was current at the age limit stays, so that a read as of that
     /// moment still works.
     /// </summary>

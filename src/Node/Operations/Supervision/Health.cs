@@ -48,7 +48,7 @@ internal sealed class Health(
     /// Counts the tables without a leader whose local replica is being filled; null if there is no table without a
     /// leader.
     /// </summary>
-    public Func<int?> IncompleteReplicas { get; init; } = static () => null;
+    public Func<int?> IncompleteReplicas { get; set; } = static () => null;
 
     /// <summary>Whether this node's disk is low. Its replica then accepts no rows.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Features.Backups.Archive;
 
 namespace RaftCluster.Node.Tools.Offline;
 

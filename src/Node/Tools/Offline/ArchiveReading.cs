@@ -1,6 +1,6 @@
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Core.Backups.Age;
-using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Age;
+using RaftCluster.Node.Features.Backups.Archive;
 
 namespace RaftCluster.Node.Tools.Offline;
 

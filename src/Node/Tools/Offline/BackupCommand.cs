@@ -3,10 +3,10 @@ using System.Text.RegularExpressions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
-using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 

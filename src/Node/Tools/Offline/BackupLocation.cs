@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Core.Backups.Age;
-using RaftCluster.Node.Core.Backups.Archive;
-using RaftCluster.Node.Core.Backups.S3;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Age;
+using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Features.Backups.S3;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 

@@ -8,10 +8,10 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
-using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage.Replicas;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
+using RaftCluster.Node.Features.Leaderless;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.Node.Replication.Sites;
 
 namespace RaftCluster.Node.Tools.Offline;
 

@@ -6,9 +6,9 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
-using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;

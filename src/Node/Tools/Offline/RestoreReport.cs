@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
-using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 

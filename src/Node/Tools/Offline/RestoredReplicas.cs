@@ -1,8 +1,8 @@
 using System.Buffers;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;

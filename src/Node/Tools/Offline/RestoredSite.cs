@@ -1,5 +1,5 @@
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;

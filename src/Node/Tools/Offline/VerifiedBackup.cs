@@ -1,11 +1,11 @@
 using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Core.Backups.Age;
-using RaftCluster.Node.Core.Backups.Archive;
-using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Age;
+using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Features.Backups.S3;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 

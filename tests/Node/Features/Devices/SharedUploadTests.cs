@@ -1,5 +1,5 @@
 using static RaftCluster.Tests.Node.Features.Devices.UploadTests;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Features.Devices;
 

@@ -2,8 +2,8 @@ using System.Diagnostics;
 using System.Net.WebSockets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Documents;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Node.Features.Documents;
 

@@ -2,7 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Subscriptions;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

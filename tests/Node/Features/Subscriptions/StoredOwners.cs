@@ -1,8 +1,8 @@
 using System.Text;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
 

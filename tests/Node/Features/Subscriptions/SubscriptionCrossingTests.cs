@@ -3,8 +3,8 @@ using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Subscriptions;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using RaftCluster.Tests.Node.Replication.Sites;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Features.Subscriptions.TestWorker;
 

@@ -2,7 +2,7 @@ using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

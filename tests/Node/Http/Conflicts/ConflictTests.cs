@@ -2,6 +2,7 @@ using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;

@@ -1,5 +1,5 @@
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Replication.Sites;
+using RaftCluster.Tests.Node.Features.Sites;
 
 namespace RaftCluster.Tests.Node.Http.Rows;
 

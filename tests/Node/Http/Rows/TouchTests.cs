@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Replication.Sites;
+using RaftCluster.Tests.Node.Features.Sites;
 
 namespace RaftCluster.Tests.Node.Http.Rows;
 

@@ -1,6 +1,6 @@
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Replication.Sites;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using RaftCluster.Tests.Node.Features.Sites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Http.Tables;
 

@@ -1,5 +1,5 @@
-using RaftCluster.Tests.Node.Replication.Sites;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using RaftCluster.Tests.Node.Features.Sites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Http.Tables;
 

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Http.IndexedTable;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Replication.Sites;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using RaftCluster.Tests.Node.Features.Sites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 using BoundFilter = RaftCluster.Node.Core.Tables.BoundFilter;
 
 namespace RaftCluster.Tests.Node.Http.Tables;

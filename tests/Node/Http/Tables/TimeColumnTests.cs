@@ -1,7 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Replication.Sites;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using RaftCluster.Tests.Node.Features.Sites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Http.Tables;
 
@@ -240,7 +240,7 @@ public sealed class TimeColumnTests
     private static int? FormatOfUs(TestNode site)
     {
         using var rows = site.Store.Read();
-        return RaftCluster.Node.Replication.Sites.SiteRow.Read(rows, "us")?.Format;
+        return RaftCluster.Node.Features.Sites.SiteRow.Read(rows, "us")?.Format;
     }
 
     private static async Task<TestNode> StartAsync(string settings = "")

@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Cli;
 using RaftCluster.Client;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.Node.Replication.Sites;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Client;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using RaftCluster.Node.Replication.Sites;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Tests.Simulation.Sites;

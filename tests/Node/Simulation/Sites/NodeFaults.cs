@@ -51,7 +51,7 @@ internal sealed class NodeFaults(LinkedSites sites)
         if (node.Site.Nodes.Find(one => one.IsRunning && one.Process!.Consensus.LedTerm != 0) is { } leader)
         {
             using var rows = leader.Store.Read();
-            var policy = new RetentionPolicy(TimeSpan.FromSeconds(1), null) { SiteBacklog = sites.Backlog };
+            var policy = new RetentionPolicy(TimeSpan.FromSeconds(1), null);
             var floor = Compaction.FloorOf(
                 rows,
                 leader.Process!.HistoryHolders,

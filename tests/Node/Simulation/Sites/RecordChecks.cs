@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Replication.Sites;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
@@ -84,7 +85,7 @@ internal sealed class RecordChecks(LinkedSites sites, World world)
     {
         var before = ownBefore is null
             ? null
-            : JsonSerializer.Deserialize(ownBefore.Value.Span, SiteJson.Default.OwnSite);
+            : JsonSerializer.Deserialize(ownBefore.Value.Span, OwnSiteJson.Default.OwnSite);
         var own = OwnSite.Read(rows)!;
         if (before?.SpareSince is null || own.SpareSince is not null || own.Id != before.Id)
         {

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Consistency;
-using RaftCluster.Node.Replication.Sites;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.StateMachine;
 

@@ -1,7 +1,7 @@
-using RaftCluster.Node.Core.Backups;
-using RaftCluster.Node.Core.Backups.Age;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Age;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 
 namespace RaftCluster.Tests.Simulation.Sites;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Leases;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Operations.Retention;

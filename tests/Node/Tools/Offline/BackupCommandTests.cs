@@ -4,7 +4,7 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.StateMachine;
 using ExitCode = RaftCluster.Node.ExitCode;
 

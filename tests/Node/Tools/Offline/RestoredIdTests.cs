@@ -6,7 +6,7 @@ using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 using ExitCode = RaftCluster.Node.ExitCode;

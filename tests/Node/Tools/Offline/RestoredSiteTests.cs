@@ -1,11 +1,12 @@
 using System.Globalization;
 using System.Text.Json;
-using RaftCluster.Node.Replication.Sites;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
-using static RaftCluster.Tests.Node.Replication.Sites.TestSites;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Tools.Offline;
 

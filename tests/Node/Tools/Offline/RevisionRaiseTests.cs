@@ -1,11 +1,11 @@
 using System.Text.Json;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.Node.Core.Backups;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.StateMachine;
 using ExitCode = RaftCluster.Node.ExitCode;
 

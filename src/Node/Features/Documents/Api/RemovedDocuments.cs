@@ -1,7 +1,7 @@
 using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Replication.Sites;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Documents;

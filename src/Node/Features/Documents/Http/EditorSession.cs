@@ -26,7 +26,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             await SendQueuedAsync();
         }
-        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
+        catch (Exception exception) when (WebSocketConnections.IsDisconnect(exception))
         {
             // What the editor sent before it disconnected is still stored.
             await receiving;
@@ -76,13 +76,13 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
             }
 
             editor.Close(CloseReason.Left);
-            await EditorSocket.DrainAsync(socket.Socket);
+            await WebSocketConnections.DrainAsync(socket.Socket);
         }
         catch (TimeoutException)
         {
             editor.Close(CloseReason.Slow);
         }
-        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
+        catch (Exception exception) when (WebSocketConnections.IsDisconnect(exception))
         {
             editor.Close(CloseReason.Left);
         }

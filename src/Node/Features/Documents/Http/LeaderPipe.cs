@@ -74,7 +74,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
                 }
             }
         }
-        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
+        catch (Exception exception) when (WebSocketConnections.IsDisconnect(exception))
         {
             return _abortReason ?? CloseReason.LeaderChanged;
         }
@@ -110,7 +110,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
                 );
             }
         }
-        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
+        catch (Exception exception) when (WebSocketConnections.IsDisconnect(exception))
         {
             // One side has disconnected. If the leader is still there, it stores what has reached it.
         }
@@ -119,12 +119,12 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         {
             await EditorSocket.SendCloseAsync(toLeader, CloseReason.Left);
         }
-        catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
+        catch (Exception exception) when (WebSocketConnections.IsDisconnect(exception))
         {
             // The loop in the other direction notices that too.
         }
 
         // Discard what the editor still sends, so that it gets to read the close code.
-        await EditorSocket.DrainAsync(editor.Socket);
+        await WebSocketConnections.DrainAsync(editor.Socket);
     }
 }

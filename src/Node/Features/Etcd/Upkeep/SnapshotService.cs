@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Snapshots;
 using RaftCluster.Node.Features.Etcd.Wire;
@@ -40,7 +41,7 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
             _stallCheckPeriod
         );
         // A snapshot counts as a backup, of which only a few may run at once.
-        if (!api.Backups.TryEnter())
+        if (!api.Get<BackupSource>().TryEnter())
         {
             return EtcdStatus.TooManyRequests;
         }
@@ -58,7 +59,7 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         }
         finally
         {
-            api.Backups.Leave();
+            api.Get<BackupSource>().Leave();
         }
     }
 

@@ -2,7 +2,6 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Threading.Channels;
 using Google.Protobuf;
-using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Budgets;
 
@@ -68,7 +67,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             call.Request.Headers.Authorization = $"Bearer {token}";
         }
 
-        return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, decodeLimiter, maximumLength);
+        return new SocketStream(call, await WebSocketConnections.AcceptAsync(call), decodeLimiter, maximumLength);
     }
 
     /// <summary>Reads the client's next message.</summary>
@@ -151,7 +150,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, statusDescription: null, timeout.Token);
             await _receiving.WaitAsync(timeout.Token);
         }
-        catch (Exception gone) when (EditorSocket.IsDisconnect(gone))
+        catch (Exception gone) when (WebSocketConnections.IsDisconnect(gone))
         {
             // The client is gone, so there is nobody to notify.
         }
@@ -221,10 +220,10 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             // Discard what the client still sends, so that it can read the final status and the close code.
             if (_socket.State != WebSocketState.CloseReceived)
             {
-                await EditorSocket.DrainAsync(_socket);
+                await WebSocketConnections.DrainAsync(_socket);
             }
         }
-        catch (Exception gone) when (EditorSocket.IsDisconnect(gone))
+        catch (Exception gone) when (WebSocketConnections.IsDisconnect(gone))
         {
             // The finally block cancels the call.
         }

@@ -1,0 +1,12 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>On a row's home: the site that has forwarded a client's request, as its header describes it.</summary>
+/// <param name="Site">Its name.</param>
+/// <param name="Hash">
+/// The hash of the client's original request, by which the home recognizes a retry; null if forwarding has not changed
+/// the request.
+/// </param>
+/// <param name="Claim">Its newest position, for <c>SiteClaims</c>; the default if it has sent none.</param>
+internal sealed record SendingSite(string Site, Hash128? Hash, TimelinePosition Claim);

@@ -1,0 +1,211 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Features.Backups;
+
+/// <summary>Makes a backup of this node's rows for a caller.</summary>
+internal static class BackupRequest
+{
+    private const string Since = "since";
+
+    /// <summary>Responds with an incremental backup, or with a full one if <paramref name="since"/> is null.</summary>
+    /// <param name="since">The revision after which the incremental backup starts.</param>
+    /// <param name="supportsNewestFormat">
+    /// Whether the caller can read the newest backup format. An older caller gets the replicas of tables without a
+    /// leader as a file.
+    /// </param>
+    public static async ValueTask RunAsync(RequestContext request, long? since, bool supportsNewestFormat = false)
+    {
+        if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
+        {
+            await request.RejectAsync(forbidden);
+            return;
+        }
+
+        using var deadline = Deadline.Start(request.Options.Wait, request.Node);
+        if (await WaitUntilFreshAsync(request, deadline) is { } stale)
+        {
+            await request.RejectAsync(stale);
+            return;
+        }
+
+        if (!request.Node.Get<BackupSource>().TryEnter())
+        {
+            await request.RejectAsync(
+                new Problem(
+                    ProblemCode.Overloaded,
+                    $"{BackupSource.MaxConcurrent} backups of this node are being made already"
+                )
+                {
+                    Retryable = true,
+                }
+            );
+            return;
+        }
+
+        try
+        {
+            // These options concern the tables without a leader. With IsLocal, their rows may come from fewer replicas
+            // than a majority.
+            await PrepareAndRespondAsync(
+                request,
+                since,
+                new LeaderlessBackupOptions(
+                    IsLocal: request.Options.Consistency == ReadConsistency.Local,
+                    AsFile: !supportsNewestFormat
+                ),
+                deadline
+            );
+        }
+        finally
+        {
+            request.Node.Get<BackupSource>().Leave();
+        }
+    }
+
+    private static async ValueTask PrepareAndRespondAsync(
+        RequestContext request,
+        long? since,
+        LeaderlessBackupOptions options,
+        Deadline deadline
+    )
+    {
+        Problem? problem = null;
+        PreparedBackup? backup;
+        try
+        {
+            if (since is { } revision)
+            {
+                // The change log lacks the tables without a leader, so an increment gets their rows separately.
+                var leaderlessRows = await request
+                    .Node.Get<BackupSource>()
+                    .GatherLeaderlessRowsAsync(request.Aborted, options);
+                problem = PrepareIncrement(request, revision, leaderlessRows, out backup);
+            }
+            else
+            {
+                backup = await request.Node.Get<BackupSource>().PrepareFullAsync(request.Aborted, options);
+                await WaitForCheckAsync(backup, deadline.Remaining, request);
+            }
+        }
+        catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
+        {
+            await request.RejectAsync(new Problem(ProblemCode.BackupFailed, exception.Message) { Retryable = true });
+            return;
+        }
+
+        if (backup is null)
+        {
+            await request.RejectAsync(problem!);
+            return;
+        }
+
+        using (backup)
+        {
+            await request.RespondAsync(new BackupReady(backup));
+        }
+    }
+
+    /// <summary>
+    /// Damage that is found before the first byte lets every client ask another node, also one that can't take back
+    /// what it has written. But a client waits only so long, so the check of a large store goes on while it is sent.
+    /// </summary>
+    private static async Task WaitForCheckAsync(PreparedBackup backup, TimeSpan wait, RequestContext request)
+    {
+        try
+        {
+            await backup.Verified.WaitAsync(wait, request.Node.Time, request.Aborted);
+        }
+        catch (TimeoutException)
+        {
+            // The backup gets its end only once the check has passed.
+        }
+        catch
+        {
+            backup.Dispose();
+            throw;
+        }
+    }
+
+    /// <returns>The error if this node can't build on that revision; otherwise null.</returns>
+    private static Problem? PrepareIncrement(
+        RequestContext request,
+        long since,
+        BackupReplicas? leaderlessRows,
+        out PreparedBackup? backup
+    )
+    {
+        backup = request.Node.Get<BackupSource>().PrepareIncrement(since, leaderlessRows, out var rejection);
+        if (rejection is null)
+        {
+            return null;
+        }
+
+        // The revision is either too old, and then the rejection has the oldest one that is retained, or too new.
+        backup = null;
+        if (rejection.Oldest is { } oldest)
+        {
+            return new Problem(
+                ProblemCode.Compacted,
+                $"revision {since} was compacted, so what happened since is not known; "
+                    + $"the oldest revision that an increment can build on is {oldest}: take a full backup",
+                Since
+            )
+            {
+                OldestRevision = oldest,
+            };
+        }
+
+        return Problem.Malformed(
+            Since,
+            $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"
+        );
+    }
+
+    /// <summary>Waits until this replica is as fresh as the caller requires. Returns the error, or null.</summary>
+    private static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request, Deadline deadline)
+    {
+        var node = request.Node;
+        var options = request.Options;
+        if (node.Consensus.Leadership.IsRebuilding)
+        {
+            return new Problem(
+                ProblemCode.NotCaughtUp,
+                "this node is being rebuilt from the others: it has no complete replica yet"
+            )
+            {
+                Retryable = true,
+            };
+        }
+
+        return await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token) switch
+        {
+            ReadGateResult.Open
+                when options.Consistency == ReadConsistency.Local && node.Get<BackupSource>().LacksEarlierWrites() =>
+                new Problem(
+                    ProblemCode.NotCaughtUp,
+                    "this node's log has writes from before its start, which it applies only under a leader, so a backup "
+                        + "would lack them: start a majority, or stop the node and run 'raftctl recover' on a copy of its "
+                        + "folder"
+                )
+                {
+                    Retryable = true,
+                },
+            ReadGateResult.Open => null,
+            ReadGateResult.NoLeader => new Problem(
+                ProblemCode.NoLeader,
+                "no leader could be confirmed in time, "
+                    + "so it is unknown whether this replica has all that was acknowledged; "
+                    + "with Raft-Consistency: local it is backed up as it is"
+            )
+            {
+                Retryable = true,
+            },
+            _ => new Problem(ProblemCode.NotCaughtUp, "this replica did not become as fresh as requested in time")
+            {
+                Retryable = true,
+            },
+        };
+    }
+}

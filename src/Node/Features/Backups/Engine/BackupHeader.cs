@@ -1,0 +1,252 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Backups;
+
+/// <summary>
+/// The JSON header of a backup file: what kind of backup it is, which cluster and node made it, and which position in
+/// the log it reaches. docs/internals/formats/backup.md specifies it.
+/// </summary>
+internal sealed record BackupHeader
+{
+    /// <summary>A backup that needs no other.</summary>
+    public const string Full = "full";
+
+    /// <summary>
+    /// A backup of the changes since a revision. It is applied on top of a backup that reaches that revision.
+    /// </summary>
+    public const string Increment = "increment";
+
+    /// <summary>A small, frequent increment that leaves out the rows of tables without a leader.</summary>
+    public const string Segment = "segment";
+
+    /// <summary>The oldest state version that a header records.</summary>
+    public const int FirstRecordedStateVersion = 5;
+
+    /// <summary><see cref="Full"/>, <see cref="Increment"/> or <see cref="Segment"/>.</summary>
+    public required string Kind { get; init; }
+
+    /// <summary>The cluster's name.</summary>
+    public required string Cluster { get; init; }
+
+    /// <summary>The cluster's id: 16 hexadecimal digits.</summary>
+    public required string ClusterId { get; init; }
+
+    /// <summary>The cluster's epoch: 1 at first, and one more after each restore or recovery.</summary>
+    public required int Epoch { get; init; }
+
+    /// <summary>
+    /// The random id that tells apart clusters with the same cluster id, such as one that has started again on empty
+    /// disks: 16 hexadecimal digits; null if it was not known.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? HistoryId { get; init; }
+
+    /// <summary>
+    /// A name that keeps a restore from mixing this backup with those of another history in its folder, when the
+    /// history id can't, as after the disks were replaced by old copies. Null if the folder has no such files.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Branch { get; init; }
+
+    /// <summary>The node that made it.</summary>
+    public required string Node { get; init; }
+
+    /// <summary>The product's version.</summary>
+    public required string Product { get; init; }
+
+    /// <summary>When it was made, by the node's clock.</summary>
+    public required DateTimeOffset CreatedAt { get; init; }
+
+    /// <summary>For an increment, the base revision. The increment has all later revisions.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public long? Since { get; init; }
+
+    /// <summary>The revision that the backup reaches.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>The oldest readable revision at that point.</summary>
+    public required long OldestRevision { get; init; }
+
+    /// <summary>The index of the last applied log entry.</summary>
+    public required long Index { get; init; }
+
+    /// <summary>That entry's term.</summary>
+    public required long Term { get; init; }
+
+    /// <summary>The node's term, at least <see cref="Term"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long CurrentTerm { get; init; }
+
+    /// <summary>
+    /// The state version that its rows need; 0 for one below <see cref="FirstRecordedStateVersion"/>.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int StateVersion { get; init; }
+
+    /// <summary>
+    /// Used only in the file: if there is a <see cref="StateVersion"/>, <see cref="CurrentTerm"/> is stored under this
+    /// name instead. Nodes of release 0.2.0 can't use such rows, and reject the backup because they require
+    /// <c>currentTerm</c>. Clients of 0.2.0 don't read that member, so they can still save the backup.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long NodeTerm { get; init; }
+
+    /// <summary>The history's time at that entry, in microseconds since 1970 (UTC).</summary>
+    public required long Time { get; init; }
+
+    /// <summary>The state hash at that entry: 32 hexadecimal digits.</summary>
+    public required string StateHash { get; init; }
+
+    /// <summary>The members at the time of the backup.</summary>
+    public required ImmutableArray<BackupMember> Members { get; init; }
+
+    /// <summary>
+    /// For a full backup, the store's files, in the order in which they follow. In format 2 the last file has the rows
+    /// of tables without a leader.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<BackupFile> Files { get; init; }
+
+    /// <summary>
+    /// The tables without a leader whose rows follow in pieces, each identified by the revision that created it.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<long> Leaderless { get; init; }
+
+    /// <summary>Whether etcd's clients have used the cluster.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool EtcdClients { get; init; }
+
+    /// <summary>Whether it has the rows of tables without a leader.</summary>
+    [JsonIgnore]
+    public bool HasLeaderlessRows => Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces;
+
+    /// <summary>
+    /// Whether the file may have parts of the kinds <see cref="BackupFormat.CompressedPiece"/> and
+    /// <see cref="BackupFormat.LeaderlessTime"/>. They depend on the state version, and need no format of their own: an
+    /// older node rejects that state version anyway, and clients read only the header.
+    /// </summary>
+    [JsonIgnore]
+    public bool AllowsNewParts => Writable.At(StateVersion).NewBackupParts;
+
+    /// <summary>The oldest format that can represent this backup.</summary>
+    [JsonIgnore]
+    public int Format =>
+        this switch
+        {
+            { IsSegment: true } => BackupFormat.OfSegments,
+            { Leaderless.IsDefault: false } => BackupFormat.WithLeaderlessPieces,
+            _ when !Files.IsDefaultOrEmpty && Files[^1].Name == ReplicasFile.Name => BackupFormat.WithLeaderlessFile,
+            _ => BackupFormat.Plain,
+        };
+
+    /// <summary>Whether it is an increment, which includes a segment.</summary>
+    [JsonIgnore]
+    public bool IsIncrement => Kind is Increment or Segment;
+
+    /// <summary>Whether it is a segment.</summary>
+    [JsonIgnore]
+    public bool IsSegment => Kind == Segment;
+
+    /// <summary>The applied position that the backup reaches.</summary>
+    [JsonIgnore]
+    public AppliedPosition Position =>
+        new(
+            Index,
+            Term,
+            Revision,
+            UInt128.Parse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
+            Time
+        );
+
+    /// <summary>Returns the header with a position filled in.</summary>
+    public BackupHeader At(in AppliedPosition position, long oldestRevision) =>
+        this with
+        {
+            Revision = position.Revision,
+            OldestRevision = oldestRevision,
+            Index = position.Index,
+            Term = position.Term,
+            CurrentTerm = Math.Max(CurrentTerm, position.Term),
+            Time = position.Time,
+            StateHash = position.StateHash.ToString(),
+        };
+
+    /// <summary>Serializes the header for the file.</summary>
+    public byte[] ToJson() =>
+        JsonSerializer.SerializeToUtf8Bytes(
+            StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
+            BackupJson.Default.BackupHeader
+        );
+
+    /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
+    /// <exception cref="JsonException">The header is invalid.</exception>
+    public static BackupHeader Read(ReadOnlySpan<byte> json)
+    {
+        var header =
+            JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");
+        header = header with { CurrentTerm = Math.Max(header.CurrentTerm, header.NodeTerm), NodeTerm = 0 };
+        return header.FindError() is { } error ? throw new JsonException(error) : header;
+    }
+
+    /// <summary>Why this release can't use a header that it has read; null if it can.</summary>
+    private string? FindError()
+    {
+        if (StateVersion > EntryCodec.Format)
+        {
+            return $"rows of state version {StateVersion}; this version applies up to {EntryCodec.Format}";
+        }
+
+        if (Kind is not (Full or Increment or Segment))
+        {
+            return $"a backup of kind '{Kind}'";
+        }
+
+        if (IsIncrement && Since is null)
+        {
+            return "an increment without 'since'";
+        }
+
+        if (!IsIncrement && Files.IsDefaultOrEmpty)
+        {
+            return "a full backup without files";
+        }
+
+        if (Revision < 0 || Index < 0 || Term < 0 || Epoch < 1 || Members.IsDefaultOrEmpty)
+        {
+            return "a position, an epoch or members that no cluster has";
+        }
+
+        if (!UInt128.TryParse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out _))
+        {
+            return "a state hash that is none";
+        }
+
+        // A restore creates these files, so a name must not lead out of its folder.
+        var invalid = Files.IsDefault
+            ? null
+            : Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsSafeFileName(file.Name));
+        return invalid is null ? null : $"a file named '{invalid.Name}' of {invalid.Length} bytes";
+    }
+}
+
+/// <summary>A member of the cluster that was backed up.</summary>
+/// <param name="Id">Its name.</param>
+/// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
+/// <param name="Url">The base URL of its HTTP API.</param>
+/// <param name="Peer">Where it listened for the other nodes.</param>
+internal sealed record BackupMember(string Id, string Role, string Url, string Peer);
+
+/// <summary>A file of the store.</summary>
+/// <param name="Name">Its name, without a folder.</param>
+/// <param name="Length">Its length in bytes.</param>
+internal sealed record BackupFile(string Name, long Length);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(BackupHeader))]
+internal sealed partial class BackupJson : JsonSerializerContext;

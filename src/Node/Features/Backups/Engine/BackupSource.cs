@@ -1,0 +1,329 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Features.Backups;
+
+/// <summary>
+/// Prepares full and incremental backups of this node's rows, for requests and for the schedule, and limits how many
+/// run at once.
+/// </summary>
+/// <remarks>
+/// A full backup is made from a checkpoint of the rows, and an increment from the change log of a read view. A segment
+/// is an increment that leaves out the rows of tables without a leader. Preparing one fixes its content and its header,
+/// and the caller then writes it. Where the caller has first waited for a read index, <c>caughtUpAt</c> is when that
+/// wait started: the backup has every write that was acknowledged by then.
+/// </remarks>
+public sealed class BackupSource(
+    NodeOptions options,
+    History history,
+    IClusterStatus consensus,
+    IStateMachine store,
+    IRowSnapshots snapshots,
+    TimeProvider time
+) : IDisposable
+{
+    /// <summary>The maximum number of concurrent backups.</summary>
+    public const int MaxConcurrent = 2;
+
+    private readonly SemaphoreSlim _slots = new(MaxConcurrent);
+    private readonly Lock _reportGate = new();
+    private string? _finalHistoryId;
+
+    /// <summary>The status of this node's scheduled backups; null if it has no schedule.</summary>
+    internal BackupReport? Report { get; set; }
+
+    /// <summary>The revision that this replica has applied.</summary>
+    internal long Revision => store.Applied.Revision;
+
+    /// <summary>The index of the last log entry that this replica has applied.</summary>
+    internal long Index => store.Applied.Index;
+
+    /// <summary>The leader's time in that entry.</summary>
+    internal DateTimeOffset AppliedTime => UnixTime.FromMicroseconds(store.Applied.Time);
+
+    /// <summary>
+    /// The random id that tells this cluster apart from an earlier one with the same members. It is null while it may
+    /// still change: until a new cluster has committed a configuration with a state version above the first.
+    /// </summary>
+    /// <remarks>It is cached, because the configuration is uncommitted again during each change of members.</remarks>
+    internal string? FinalHistoryId =>
+        _finalHistoryId ??= consensus.Status
+            is { StateVersion: > ConsensusOptions.FirstVersion, IsConfigurationCommitted: true }
+            ? consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture)
+            : null;
+
+    /// <summary>
+    /// A name for the headers of new backups, which tells them apart from another history's in the same folder; null if
+    /// none is needed.
+    /// </summary>
+    internal string? Branch { get; set; }
+
+    /// <summary>
+    /// Gathers the rows of tables without a leader; null where there can be none. Its first argument says whether fewer
+    /// replicas than a majority are enough.
+    /// </summary>
+    internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherLeaderlessRows { get; set; }
+
+    /// <summary>Whether the log has writes from before the node's start that the rows still lack.</summary>
+    internal Func<bool> LacksEarlierWrites { get; init; } = static () => false;
+
+    /// <summary>The node and history that these backups belong to.</summary>
+    internal BackupOwner Owner =>
+        new(
+            options.Cluster,
+            history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
+            history.Epoch,
+            options.Node
+        );
+
+    /// <summary>
+    /// Acquires a backup slot; false if all are in use. On success the caller must call <see cref="Leave"/>.
+    /// </summary>
+    public bool TryEnter() => _slots.Wait(0, CancellationToken.None);
+
+    /// <summary>Waits for a backup slot.</summary>
+    public Task EnterAsync(CancellationToken token) => _slots.WaitAsync(token);
+
+    /// <summary>Releases a backup slot.</summary>
+    public void Leave() => _slots.Release();
+
+    public void Dispose() => _slots.Dispose();
+
+    /// <summary>Changes the status atomically, because two tasks contribute to it.</summary>
+    internal void UpdateReport(Func<BackupReport, BackupReport> change)
+    {
+        lock (_reportGate)
+        {
+            Report = change(Report!);
+        }
+    }
+
+    /// <summary>Whether an increment since a revision is possible now.</summary>
+    internal bool HasHistorySince(long since)
+    {
+        using var view = store.Read();
+        return RejectionOf(since, view) is null;
+    }
+
+    /// <summary>When a revision was made, in microseconds since 1970; null if it is not in the history.</summary>
+    internal long? TimeOfRevision(long revision)
+    {
+        using var view = store.Read();
+        if (revision < Math.Max(1, view.OldestRevision) || revision > view.Position.Revision)
+        {
+            return null;
+        }
+
+        using var changes = view.Changes(new ChangePosition(revision));
+        return changes.NextTransaction() && changes.Revision == revision ? changes.Time : null;
+    }
+
+    /// <summary>Takes a view, and prepares a segment up to its revision. It needs no backup slot.</summary>
+    /// <param name="since">The revision that the segment follows.</param>
+    /// <param name="caughtUpAt">When the caller asked for the read index.</param>
+    /// <exception cref="IOException">The history since that revision has just been dropped.</exception>
+    internal PreparedBackup PrepareSegment(long since, DateTimeOffset caughtUpAt) =>
+        PrepareChanges(since, BackupHeader.Segment, at => TimeOf(at, caughtUpAt), leaderlessRows: null, out _)
+        ?? throw new IOException($"the history since revision {since} was dropped");
+
+    /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
+    /// <param name="replicaOptions">How the rows of tables without a leader are gathered.</param>
+    /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
+    /// <exception cref="StorageException">The checkpoint failed.</exception>
+    internal async Task<PreparedBackup> PrepareFullAsync(
+        CancellationToken token,
+        LeaderlessBackupOptions replicaOptions = default,
+        DateTimeOffset? caughtUpAt = null
+    )
+    {
+        caughtUpAt ??= time.GetUtcNow();
+        var copy = await snapshots.TakeCopyAsync(token);
+        var createdAt = TimeOf(copy.Position, caughtUpAt);
+        BackupReplicas? leaderlessRows = null;
+        try
+        {
+            leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
+            var header = Header(BackupHeader.Full, createdAt)
+                .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
+            {
+                Files = [.. copy.Files.Select(file => new BackupFile(file.Name, file.Length))],
+            };
+            header = leaderlessRows?.AddTo(header) ?? header;
+            return new PreparedBackup(
+                header,
+                snapshots.CopyRate,
+                new BackupResources(copy, leaderlessRows),
+                (writer, stop) =>
+                    BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows, copy.Verified)
+            )
+            {
+                Revoked = copy.Revoked,
+                Verified = copy.Verified,
+            };
+        }
+        catch
+        {
+            leaderlessRows?.Dispose();
+            copy.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Takes a view, and prepares an increment up to its revision.</summary>
+    /// <param name="since">The base revision: 0, or one that is still readable.</param>
+    /// <param name="leaderlessRows">
+    /// The rows of tables without a leader, from <see cref="GatherLeaderlessRowsAsync"/>. This method takes ownership
+    /// of them.
+    /// </param>
+    /// <param name="rejection">Why no increment is possible, if the result is null.</param>
+    /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
+    internal PreparedBackup? PrepareIncrement(
+        long since,
+        BackupReplicas? leaderlessRows,
+        out IncrementRejection? rejection,
+        DateTimeOffset? caughtUpAt = null
+    ) => PrepareChanges(since, BackupHeader.Increment, at => TimeOf(at, caughtUpAt), leaderlessRows, out rejection);
+
+    /// <summary>
+    /// The time that a backup at a position gets: the latest moment up to which it has every acknowledged write. That
+    /// is <c>caughtUpAt</c>, or the time of its last entry if that is later. The entry has the leader's time, so the
+    /// result is capped by this node's clock.
+    /// </summary>
+    private DateTimeOffset TimeOf(AppliedPosition position, DateTimeOffset? caughtUpAt)
+    {
+        var now = time.GetUtcNow();
+        var latest = new[] { caughtUpAt ?? now, UnixTime.FromMicroseconds(position.Time) }.Max();
+        return latest < now ? latest : now;
+    }
+
+    /// <summary>Why a view can't give an increment since a revision; null if it can.</summary>
+    private static IncrementRejection? RejectionOf(long since, IRowReader view)
+    {
+        if (since > view.Position.Revision)
+        {
+            return new IncrementRejection(view.Position.Revision, Oldest: null);
+        }
+
+        // An increment has consecutive revisions, so it can't cross those that a restore has skipped.
+        var oldest = Math.Max(view.OldestRevision, Notes.SkippedToOf(view));
+
+        // There is no revision 0, so a history that begins with revision 1 is complete.
+        var hasWholeHistory = since <= 0 && oldest <= 1;
+        return since < oldest && !hasWholeHistory ? new IncrementRejection(view.Position.Revision, oldest) : null;
+    }
+
+    /// <summary>Prepares an increment or a segment. Returns null, and the reason, if that is not possible.</summary>
+    private PreparedBackup? PrepareChanges(
+        long since,
+        string kind,
+        Func<AppliedPosition, DateTimeOffset> timeOf,
+        BackupReplicas? leaderlessRows,
+        out IncrementRejection? rejection
+    )
+    {
+        var view = store.Read();
+        rejection = RejectionOf(since, view);
+        if (rejection is not null)
+        {
+            leaderlessRows?.Dispose();
+            view.Dispose();
+            return null;
+        }
+
+        var header = Header(kind, timeOf(view.Position)).At(view.Position, view.OldestRevision) with { Since = since };
+        header = leaderlessRows?.AddTo(header) ?? header;
+        return new PreparedBackup(
+            header,
+            snapshots.CopyRate,
+            new BackupResources(view, leaderlessRows),
+            (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, leaderlessRows)
+        );
+    }
+
+    /// <summary>
+    /// Gathers the rows of tables without a leader. Even an increment has all of them, because they have no common
+    /// history.
+    /// </summary>
+    /// <returns>Null when there are no such tables.</returns>
+    internal async Task<BackupReplicas?> GatherLeaderlessRowsAsync(
+        CancellationToken token,
+        LeaderlessBackupOptions replicaOptions = default
+    )
+    {
+        if (GatherLeaderlessRows is null)
+        {
+            return null;
+        }
+
+        var rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token);
+        if (rows is null)
+        {
+            return null;
+        }
+
+        var file = replicaOptions.AsFile ? await rows.SaveAsync(token) : null;
+        return new BackupReplicas(rows, file, time);
+    }
+
+    /// <summary>What a prepared backup holds until it is disposed.</summary>
+    private sealed class BackupResources(IDisposable rows, BackupReplicas? leaderlessRows) : IDisposable
+    {
+        public void Dispose()
+        {
+            rows.Dispose();
+            leaderlessRows?.Dispose();
+        }
+    }
+
+    /// <summary>A header whose position is still 0. The caller fills that in with <c>At</c>.</summary>
+    private BackupHeader Header(string kind, DateTimeOffset createdAt)
+    {
+        var status = consensus.Status;
+        using var rows = store.Read();
+        // A restored cluster starts with a low state version, but its shared tables may already use rules that need a
+        // higher one.
+        var version = Math.Max(status.StateVersion, SharedRows.UsesRulesV2(rows) ? EntryFormats.OfSharedExpiry : 0);
+        return new BackupHeader
+        {
+            Kind = kind,
+            StateVersion = version < BackupHeader.FirstRecordedStateVersion ? 0 : version,
+            EtcdClients = Notes.HasEtcdClients(rows),
+            Cluster = options.Cluster,
+            ClusterId = history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
+            Epoch = history.Epoch,
+            HistoryId = FinalHistoryId,
+            Branch = Branch,
+            Node = options.Node,
+            Product = Product.Version,
+            CreatedAt = createdAt,
+            Revision = 0,
+            OldestRevision = 0,
+            Index = 0,
+            Term = 0,
+            CurrentTerm = status.Term,
+            Time = 0,
+            StateHash = "",
+            Members =
+            [
+                .. status.Members.Select(member => new BackupMember(
+                    member.Member.Id,
+                    MemberWords.Of(member.Configured.Role),
+                    Addresses.Format(member.Member.Url),
+                    member.Member.Peer.ToString()
+                )),
+            ],
+        };
+    }
+}
+
+/// <summary>Why an increment since a revision is not possible.</summary>
+/// <param name="Oldest">
+/// The oldest possible base revision, if the requested one was compacted; null if the requested one is in the future.
+/// </param>
+internal sealed record IncrementRejection(long Revision, long? Oldest);

@@ -1,0 +1,218 @@
+using System.Runtime.CompilerServices;
+using Amazon.S3.Model;
+using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Features.Backups.S3;
+
+/// <summary>Backups in a bucket of S3, as objects named <c>PREFIX/HISTORY/NAME</c>.</summary>
+/// <remarks>
+/// HISTORY names one epoch of one cluster. A NAME starts with a prefix that identifies its node, followed by its time,
+/// so a bucket lists each node's files together, oldest first.
+/// </remarks>
+/// <param name="url">The bucket and the prefix.</param>
+/// <param name="connection">Sends the requests. The store owns it.</param>
+internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
+{
+    public string Location => url.ToString();
+
+    /// <summary>
+    /// The URL of backups that a listing has found below a longer prefix; null for none. The offline commands suggest
+    /// it if the given URL has no backups.
+    /// </summary>
+    public S3Url? NearbyArchive { get; private set; }
+
+    public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
+
+    /// <summary>
+    /// Lists the backups page by page. With a <paramref name="start"/>, it jumps over old files. For example, a page
+    /// ends among node A's files of March, and only those since June are wanted. The next request then has S3's
+    /// <c>start-after</c>, with A's prefix and the first of June.
+    /// </summary>
+    /// <remarks>
+    /// Some servers ignore <c>start-after</c>, and begin again with their first key. The listing then stops jumping,
+    /// and drops the repeated keys. Such a server may not sort, so comparing names can't find those. Instead, keys are
+    /// dropped until the last one before the jump comes again, but never more than were fetched.
+    /// </remarks>
+    public async IAsyncEnumerable<ArchivedFile> ListAsync(
+        string? history,
+        ListingStart? start,
+        [EnumeratorCancellation] CancellationToken token
+    )
+    {
+        var request = new ListObjectsV2Request
+        {
+            BucketName = url.Bucket,
+            Prefix = history is null ? url.KeyPrefix : $"{url.KeyPrefix}{history}/",
+        };
+        var mayJump = start is not null;
+
+        // The last key before the last jump, and that jump's start-after; both empty before the first jump.
+        var (jumpedFrom, jumpedTo) = ("", "");
+
+        // How many keys the server has sent, and at most how many of the next ones it has sent before.
+        var (fetched, repeatsLeft) = (0, 0);
+        do
+        {
+            var page = await connection.SendAsync(
+                Location,
+                (client, stop) => client.ListObjectsV2Async(request, stop),
+                token
+            );
+            var objects = page.S3Objects ?? [];
+            foreach (var each in objects)
+            {
+                var hasIgnoredJump = mayJump && string.CompareOrdinal(each.Key, jumpedTo) <= 0;
+                if (hasIgnoredJump)
+                {
+                    (mayJump, repeatsLeft) = (false, fetched);
+                }
+
+                // KeepsFetched means that the caller also wants the old files that a page has anyway.
+                var isRepeated = repeatsLeft > 0;
+                var isWanted = !isRepeated && (start is { KeepsFetched: true } || !IsTooOld(each.Key));
+                repeatsLeft = each.Key == jumpedFrom ? 0 : Math.Max(0, repeatsLeft - 1);
+                fetched++;
+                if (isWanted && Parse(each.Key, each.Size) is { } file)
+                {
+                    yield return file;
+                }
+                else if (isWanted)
+                {
+                    NearbyArchive ??= ArchiveOf(each.Key);
+                }
+            }
+
+            // Ask for the next page, or jump. Without either, the listing is complete.
+            request.StartAfter = null;
+            request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
+            if (
+                mayJump
+                && request.ContinuationToken is not null
+                && objects is [.., var last]
+                && IsTooOld(last.Key)
+                && Parse(last.Key, last.Size) is { } old
+            )
+            {
+                // The page ends among one node's old files, so the next begins with its recent ones.
+                request.StartAfter = jumpedTo = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
+                request.ContinuationToken = null;
+                jumpedFrom = last.Key;
+            }
+        } while ((request.ContinuationToken ?? request.StartAfter) is not null);
+
+        start?.HasSkipped = mayJump && jumpedTo.Length > 0;
+
+        bool IsTooOld(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
+    }
+
+    public async Task<long> WriteAsync(
+        string address,
+        long expectedBytes,
+        Func<Stream, Task> write,
+        CancellationToken token
+    )
+    {
+        await using var upload = new S3UploadStream(connection, ObjectAt(address), expectedBytes);
+        await write(upload);
+        await upload.CompleteAsync(token);
+        return upload.Length;
+    }
+
+    public Stream OpenRead(ArchivedFile file) => new S3DownloadStream(connection, ObjectAt(file.Address), file.Bytes);
+
+    public Task DeleteAsync(ArchivedFile file, CancellationToken token) => DeleteObjectAsync(file.Address, token);
+
+    public async Task<List<string>> ListMarkersAsync(string history, CancellationToken token)
+    {
+        var request = new ListObjectsV2Request
+        {
+            BucketName = url.Bucket,
+            Prefix = $"{url.KeyPrefix}{history}/{OwnerMarker.Prefix}",
+        };
+        var page = await connection.SendAsync(
+            Location,
+            (client, stop) => client.ListObjectsV2Async(request, stop),
+            token
+        );
+        return [.. (page.S3Objects ?? []).Select(each => each.Key.Split('/')[^1]).Where(OwnerMarker.IsName)];
+    }
+
+    public Task WriteMarkerAsync(string history, string name, CancellationToken token) =>
+        WriteAsync(AddressOf(history, name), expectedBytes: 0, _ => Task.CompletedTask, token);
+
+    public Task DeleteMarkerAsync(string history, string name, CancellationToken token) =>
+        DeleteObjectAsync(AddressOf(history, name), token);
+
+    public async Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
+    {
+        // One page is enough: this runs before each retry, so the nodes leave few uploads at a time.
+        var request = new ListMultipartUploadsRequest
+        {
+            BucketName = url.Bucket,
+            Prefix = $"{url.KeyPrefix}{owner.History}/",
+        };
+        try
+        {
+            var page = await connection.SendAsync(
+                Location,
+                (client, stop) => client.ListMultipartUploadsAsync(request, stop),
+                token
+            );
+            foreach (var upload in page.MultipartUploads ?? [])
+            {
+                if (Parse(upload.Key, bytes: 0) is { } file && isAbandoned(file))
+                {
+                    await connection.SendAsync(
+                        file.Address,
+                        (client, stop) =>
+                            client.AbortMultipartUploadAsync(url.Bucket, upload.Key, upload.UploadId, stop),
+                        token
+                    );
+                }
+            }
+        }
+        catch (S3RejectedException)
+        {
+            // Some servers and policies don't allow this. Unfinished uploads cost space, but harm no backup.
+        }
+    }
+
+    public void Dispose() => connection.Dispose();
+
+    private async Task DeleteObjectAsync(string address, CancellationToken token)
+    {
+        try
+        {
+            await connection.SendAsync(
+                address,
+                (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(address).Key, stop),
+                token
+            );
+        }
+        catch (FileNotFoundException)
+        {
+            // All nodes remove the same files, and some servers respond to the second delete with 404.
+        }
+    }
+
+    private S3Url ObjectAt(string address) => url with { Key = url.KeyPrefix + address[(Location.Length + 1)..] };
+
+    /// <summary>The URL of the archive that has a key of the form PREFIX/HISTORY/NAME; otherwise null.</summary>
+    private S3Url? ArchiveOf(string key) =>
+        key.Split('/') is [.. var prefix, var history, var name]
+        && ArchivedFile.IsHistoryName(history)
+        && ArchivedFile.Parse(name, history, bytes: 0) is not null
+            ? url with
+            {
+                Key = string.Join('/', prefix),
+            }
+            : null;
+
+    private ArchivedFile? Parse(string key, long? bytes) =>
+        key.StartsWith(url.KeyPrefix, StringComparison.Ordinal)
+        && key[url.KeyPrefix.Length..].Split('/') is [var history, var name]
+        && ArchivedFile.IsHistoryName(history)
+            ? ArchivedFile.Parse(AddressOf(history, name), history, bytes ?? 0)
+            : null;
+}

@@ -1,0 +1,109 @@
+using Microsoft.Net.Http.Headers;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Features.Backups;
+
+/// <summary>
+/// <c>GET /v1/snapshot</c>: streams a backup of this node's rows; with <c>?since=REVISION</c>, an incremental one. It
+/// is never forwarded, because a client that chooses a follower wants to spare the leader.
+/// </summary>
+internal static class SendBackup
+{
+    private const string Since = "since";
+    private const string Digest = "Content-Digest";
+
+    /// <summary>Handles the request.</summary>
+    public static async ValueTask RespondAsync(Call call)
+    {
+        if (
+            (ReadSince(call, out var since) ?? call.Query.RejectUnknown(Since) ?? CheckOptions(call.Options)) is
+            { } error
+        )
+        {
+            await call.RejectAsync(error);
+            return;
+        }
+
+        // A client names the newest format that it can read in Accept, as the parameter "format". Older clients name
+        // none, and would reject the newest format.
+        var supportsNewestFormat = call
+            .Request.GetTypedHeaders()
+            .Accept.Any(type =>
+                NameValueHeaderValue.Find(type.Parameters, "format") is { } format
+                && Numbers.Read(
+                    format.GetUnescapedValue().ToString(),
+                    min: BackupFormat.WithLeaderlessPieces,
+                    max: int.MaxValue
+                )
+                    is not null
+            );
+        await BackupRequest.RunAsync(call, since, supportsNewestFormat);
+    }
+
+    /// <summary>
+    /// Streams the backup, followed by its hash in a trailer, because the hash is known only at the end.
+    /// </summary>
+    public static async ValueTask WriteResponseAsync(Call call, BackupReady ready)
+    {
+        var backup = ready.Backup;
+        call.SetHeaders(StatusCodes.Status200OK, backup.Header.Revision);
+        var headers = call.Response.Headers;
+        headers.ContentType = "application/vnd.raftcluster.backup";
+        headers.ContentDisposition = $"attachment; filename=\"{backup.FileName}\"";
+        headers.CacheControl = "no-store";
+        headers.Trailer = Digest;
+
+        // Kestrel sends trailers only in HTTP/2. For HTTP/1.1, ChunkedBody writes the chunks and the trailer itself.
+        var chunks = call.Request.Protocol == HttpProtocol.Http11 ? new ChunkedBody(call.Response.BodyWriter) : null;
+        if (chunks is not null)
+        {
+            headers.TransferEncoding = "chunked";
+        }
+
+        try
+        {
+            var (_, hash) = await backup.WriteAsync(chunks ?? call.Response.Body, call.Aborted);
+            var digest = $"sha-256=:{Convert.ToBase64String(hash)}:";
+            if (chunks is not null)
+            {
+                await chunks.EndAsync(Digest, digest, call.Aborted);
+            }
+            else if (call.Response.SupportsTrailers())
+            {
+                call.Response.AppendTrailer(Digest, digest);
+            }
+        }
+        catch (Exception broken) when (broken is IOException or StorageException { Fault: StorageFault.DiskFull })
+        {
+            // Part of the backup was sent. Closing the connection leaves it without its end and its digest, so the
+            // client notices.
+            call.Abort();
+        }
+        catch (StorageException)
+        {
+            // The node ends over its damaged rows, and the client need not wait for that.
+            call.Abort();
+            throw;
+        }
+    }
+
+    private static Problem? ReadSince(Call call, out long? since)
+    {
+        since = null;
+        if (call.Query.Take(Since) is not { } text)
+        {
+            return null;
+        }
+
+        since = Numbers.Read(text, min: 0, max: long.MaxValue);
+        return since is null ? Problem.Malformed(Since, "since is not a revision: an integer is expected") : null;
+    }
+
+    /// <summary>Rejects a conditional header, such as <c>If-Match</c>.</summary>
+    private static Problem? CheckOptions(RequestOptions options) =>
+        options.Condition is { } header
+            ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")
+            : null;
+}

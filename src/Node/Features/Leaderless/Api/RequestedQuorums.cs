@@ -1,0 +1,136 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Features.Leaderless;
+
+/// <summary>Turns a request's consistency, durability and <see cref="ReplicaOptions"/> into quorums.</summary>
+internal static class RequestedQuorums
+{
+    /// <summary>Reads the options of a read.</summary>
+    /// <param name="n">How many replicas the client expects the table to have; null if not specified.</param>
+    /// <param name="rowOptions">The options; a null in them means the table's default.</param>
+    /// <returns>The validation error; null if they are valid.</returns>
+    public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions rowOptions)
+    {
+        var options = request.Options;
+        var replicas = request.Options.Replicas;
+        // An explicit request for a linearizable read is strict: it needs a majority and is not sloppy, whatever the
+        // table's defaults are. An explicit r takes precedence.
+        var isStrict =
+            replicas?.R is null && options.SpecifiesConsistency && options.Consistency == ReadConsistency.Linearizable;
+        var r = replicas?.R;
+        if (isStrict)
+        {
+            r = AtLeastMajority(request, table, table.Definition.Leaderless!.R);
+        }
+        else if (r is null && options.Consistency == ReadConsistency.Local)
+        {
+            // A local read accepts whatever a single replica has.
+            r = 1;
+        }
+
+        rowOptions = new RowOptions(R: r, Sloppy: replicas?.Sloppy ?? (isStrict ? false : null), N: n);
+        // A read may have If-None-Match. A write may have no conditional header (Condition) at all.
+        if (options.IfMatch is not null)
+        {
+            return ConditionNotSupported(HeaderNames.IfMatch);
+        }
+
+        if (replicas?.W is not null)
+        {
+            return Problem.Malformed("w", "w is how many disks must have a write; for a read, use r");
+        }
+
+        if (replicas?.Resolve is not null)
+        {
+            return Problem.Malformed(
+                HeaderNames.Resolve,
+                "Raft-Resolve goes with a write, which replaces what its context shows"
+            );
+        }
+
+        return null;
+    }
+
+    /// <summary>Reads the options of a write.</summary>
+    /// <param name="n">How many replicas the client expects the table to have; null if not specified.</param>
+    /// <param name="rowOptions">The options; a null in them means the table's default.</param>
+    /// <returns>The validation error; null if they are valid.</returns>
+    public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions rowOptions)
+    {
+        var options = request.Options;
+        var replicas = request.Options.Replicas;
+
+        // An explicit durability is strict: it overrides the table's default w, and is not sloppy. An explicit w takes
+        // precedence.
+        var isStrict = replicas?.W is null && options.SpecifiesDurability;
+        var w = replicas?.W;
+        if (isStrict)
+        {
+            w =
+                options.Durability == Durability.All
+                    ? RowOptions.All
+                    : AtLeastMajority(request, table, table.Definition.Leaderless!.W);
+        }
+
+        rowOptions = new RowOptions(W: w, Sloppy: replicas?.Sloppy ?? (isStrict ? false : null), N: n);
+        if (options.Condition is { } header)
+        {
+            return ConditionNotSupported(header);
+        }
+
+        if (!options.Fences.IsEmpty)
+        {
+            return Problem.Malformed(
+                HeaderNames.Fence,
+                "Raft-Fence applies only to tables with a leader: without one, "
+                    + "no node can check whether a lock is still held; nothing was done"
+            );
+        }
+
+        if (options.Durability == Durability.Leader)
+        {
+            return Problem.Malformed(
+                HeaderNames.Durability,
+                "this table has no leader: w=1 responds when one disk has the write; nothing was done"
+            );
+        }
+
+        if (replicas?.R is not null)
+        {
+            return Problem.Malformed("r", "r is how many replicas must respond to a read; for a write, use w");
+        }
+
+        return null;
+    }
+
+    /// <summary>The most replicas that any row of a table has.</summary>
+    public static int ReplicasOf(RequestContext request, Table table)
+    {
+        var node = request.Node.Get<LeaderlessNode>();
+        return Partitions.IsPlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
+    }
+
+    /// <summary>
+    /// Returns the quorum size for a strict request: a majority, or null (use the table's default) if that default is
+    /// already at least a majority.
+    /// </summary>
+    private static int? AtLeastMajority(RequestContext request, Table table, int? tableDefault)
+    {
+        var replicas = ReplicasOf(request, table);
+        // All is a marker, not a count. A table without a default (null) uses a majority anyway, and null compares as
+        // false.
+        var isBelowMajority = tableDefault != RowOptions.All && tableDefault <= replicas / 2;
+        return isBelowMajority ? RowOptions.Majority : null;
+    }
+
+    private static Problem ConditionNotSupported(string header) =>
+        Problem.Malformed(
+            header,
+            $"{header} can't hold in a table without a leader, where two writes may happen at once: "
+                + $"use a table with a leader for it, "
+                + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done"
+        );
+}

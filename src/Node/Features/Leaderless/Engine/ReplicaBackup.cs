@@ -1,0 +1,345 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.StateMachine.Replicas;
+
+namespace RaftCluster.Node.Features.Leaderless;
+
+/// <summary>
+/// Reads the rows of all tables without a leader for one backup. Like a range read, it merges pages from every replica
+/// that responds, so it needs no disk space and can start sending at once. Tombstones are left out: a restore starts
+/// from a single replica, so no other one could bring a deleted row back.
+/// </summary>
+/// <remarks>
+/// <c>StartAsync</c> checks that enough replicas respond, so that a backup fails before it has sent anything. Then
+/// <c>ReadAsync</c>, or <c>SaveAsync</c> for an older format, reads the rows and repeats that check for each page. Only
+/// a majority is sure to have every acknowledged write. So unless a "local" backup was requested:
+/// <list type="bullet">
+/// <item>A table that all voters store needs a majority of the voters, which are pinged at the start.</item>
+/// <item>A placed table is split into partitions, and needs a majority of the members that own each.</item>
+/// </list>
+/// </remarks>
+internal sealed class ReplicaBackup : IReplicaRows
+{
+    private const long BytesAllowedOnLowDisk = 1 << 20;
+
+    private const int FileBufferBytes = 128 << 10;
+
+    private readonly LeaderlessServices _services;
+    private readonly RowPages _pages;
+    private readonly ReplicaServer _server;
+    private readonly Table[] _tables;
+
+    /// <summary>
+    /// Whether a "local" backup was requested. It still reads all replicas that respond, but needs no majority.
+    /// </summary>
+    private readonly bool _acceptsMinority;
+
+    /// <summary>
+    /// A task for each voter, with its responses to one ping for each of <see cref="_tables"/>; null if it did not
+    /// respond. Each response has the voter's time, and says whether its replica of that table may have lost writes.
+    /// </summary>
+    private readonly Task<ReplicaResponse[]?>[] _pings;
+
+    private ReplicaBackup(
+        LeaderlessServices services,
+        RowPages pages,
+        ReplicaServer server,
+        Table[] tables,
+        bool acceptsMinority
+    )
+    {
+        _services = services;
+        _pages = pages;
+        _tables = tables;
+        _acceptsMinority = acceptsMinority;
+        _server = server;
+        var pings = Array.ConvertAll(tables, table => ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
+        _pings =
+        [
+            .. services.Gossip.Membership.Nodes.Select(node =>
+                server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads)
+            ),
+        ];
+    }
+
+    /// <summary>The ids of the tables. A table's id is the revision that created it.</summary>
+    public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
+
+    /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
+    /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
+    /// <returns>Null when there are no such tables.</returns>
+    /// <exception cref="IOException">Too few replicas respond.</exception>
+    public static async Task<IReplicaRows?> StartAsync(
+        LeaderlessServices services,
+        RowPages pages,
+        ReplicaServer server,
+        bool isLocal,
+        CancellationToken stop
+    )
+    {
+        Table[] tables = [.. services.Tables.Leaderless.OrderBy(table => table.Created)];
+        if (tables.Length == 0)
+        {
+            return null;
+        }
+
+        // After a start, other members must first have had the chance to detect that this folder was rolled back.
+        await services.Witnesses.WaitForGreetingAsync(stop);
+
+        // A folder from before a recovery or a restore is unusable until it is known which of its tables remain.
+        if (services.Gossip.FormerHistory is not null)
+        {
+            throw new IOException($"{services.Options.Node} has yet to sort out its replicas from before a recovery");
+        }
+
+        var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
+        foreach (var (tableIndex, table) in tables.Index())
+        {
+            if (Partitions.IsPlaced(table))
+            {
+                await backup.CheckOwnersAsync(table, stop);
+            }
+            else
+            {
+                await backup.CheckVotersAsync(tableIndex, stop);
+            }
+        }
+
+        return backup;
+    }
+
+    /// <summary>Reads and encodes the rows, a page at a time. A page is valid until the next is requested.</summary>
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
+    {
+        var responses = await Task.WhenAll(_pings).WaitAsync(stop);
+        var now = SlowestClockOf(responses);
+        var output = new ArrayBufferWriter<byte>();
+        foreach (var (tableIndex, table) in _tables.Index())
+        {
+            for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
+            {
+                var page = await ReadPageAsync(tableIndex, remaining, stop);
+                output.ResetWrittenCount();
+                foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
+                {
+                    ReplicaDump.Write(output, row);
+                }
+
+                yield return output.WrittenMemory;
+                remaining = remaining.After(page.Range);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Writes all rows into a temporary file in the data folder. Backup formats before 3 need that, because they state
+    /// the rows' length before the rows.
+    /// </summary>
+    public async Task<ReplicasFile> SaveAsync(CancellationToken stop)
+    {
+        var path = Path.Combine(_services.Options.Data, $"{LocalReplicaManager.BackupPrefix}{Guid.NewGuid():n}");
+        // Opening the replica deletes the leftover files of earlier backups, so it must happen before this one exists.
+        _services.Local.Open();
+        try
+        {
+            await using var file = new FileStream(
+                path,
+                FileMode.CreateNew,
+                FileAccess.Write,
+                FileShare.Read,
+                FileBufferBytes
+            );
+            await foreach (var page in ReadAsync(stop))
+            {
+                if (file.Position + page.Length > BytesAllowedOnLowDisk && _services.Options.IsDiskLow())
+                {
+                    throw new IOException(
+                        $"the disk of {_services.Options.Node} has no space to gather the tables without a leader in a "
+                            + "file: request format 3, which needs none, with the newest raftctl or with 'Accept: "
+                            + "application/vnd.raftcluster.backup; format=3'"
+                    );
+                }
+
+                await file.WriteAsync(page, stop);
+            }
+
+            await file.FlushAsync(stop);
+            return new ReplicasFile(path, file.Length);
+        }
+        catch
+        {
+            File.Delete(path);
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// The time by which rows count as expired: that of the slowest voter, so that a fast clock removes no row from the
+    /// backup. Without any response it is 0, so no row counts as expired.
+    /// </summary>
+    private static long SlowestClockOf(ReplicaResponse[]?[] pingsOfVoters) =>
+        pingsOfVoters
+            .OfType<ReplicaResponse[]>()
+            // Each of a voter's responses has its time, so the first will do.
+            .Select(replies => PingReply.Of(replies[0]).Time)
+            .DefaultIfEmpty()
+            .Min();
+
+    /// <summary>
+    /// Whether a record goes into the backup: it has a live version, or it can't be read and is kept as it is.
+    /// </summary>
+    private static bool BelongsInBackup(byte[] record, long now) =>
+        ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
+
+    /// <summary>Reads the first page of a range from every replica that responds. Throws if too few do.</summary>
+    private Task<ReplicaPage> ReadPageAsync(int tableIndex, StorageKeyRange range, CancellationToken stop)
+    {
+        var table = _tables[tableIndex];
+        return Partitions.IsPlaced(table)
+            ? ReadPlacedAsync(table, range, SloppyReadOf(RowOptions.All), stop)
+            : ReadFromVotersAsync(table, range, CountUsableReplicas(tableIndex), stop);
+    }
+
+    /// <summary>The options of a read that asks this many replicas, but makes do with fewer (a sloppy read).</summary>
+    private static RowOptions SloppyReadOf(int replicas) => new(R: replicas, Sloppy: true);
+
+    /// <summary>
+    /// Throws unless enough replicas of a table that all voters store are usable. It waits only for enough pings, so
+    /// that a silent node does not delay the start. <c>ReadAsync</c> waits for the rest, to find the slowest clock.
+    /// </summary>
+    private async Task CheckVotersAsync(int tableIndex, CancellationToken stop)
+    {
+        while (PendingPings() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
+        {
+            await Task.WhenAny(pending).WaitAsync(stop);
+        }
+
+        ThrowIfTooFew(_tables[tableIndex], CountUsableReplicas(tableIndex));
+    }
+
+    /// <summary>Reads a page of a table that all voters store, merged from all replicas that respond.</summary>
+    private async Task<ReplicaPage> ReadFromVotersAsync(
+        Table table,
+        StorageKeyRange range,
+        int usableReplicas,
+        CancellationToken stop
+    )
+    {
+        // Ask every usable replica, so that the backup also has the rows that only one of them has. The voters may have
+        // changed since they were pinged, so limit the count to what is valid now.
+        var options = SloppyReadOf(Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length));
+
+        // The read's own error is ignored, because ThrowIfTooFew decides how many replicas are enough.
+        var (replicaPages, _) = await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop);
+        var pages = replicaPages ?? [];
+        stop.ThrowIfCancellationRequested();
+        ThrowIfTooFew(table, pages.Count);
+        AddLocalPageIfMissing(pages, table, range);
+        ThrowIfDropped(table);
+
+        return RowPages.Merge(pages);
+    }
+
+    /// <summary>
+    /// A quorum read may leave out this node's replica if that lacks writes, as on a learner. Yet the replica may be
+    /// the only one with some row, so its page is added here. A duplicate is harmless, because the pages are merged.
+    /// </summary>
+    private void AddLocalPageIfMissing(List<ReplicaPage> pages, Table table, StorageKeyRange range)
+    {
+        var replica = _services.Local.Open();
+        var isVoter = _services.Gossip.Membership.LocalIndex >= 0;
+        var hasLocalPage =
+            isVoter && pages.Count > 0 && replica.Tables.CompletenessOf(table.Created) == Completeness.Complete;
+        if (!hasLocalPage)
+        {
+            pages.Add(ReplicaPage.Read(replica, range));
+        }
+    }
+
+    /// <summary>Throws unless enough owners of each partition of a placed table respond to an empty read.</summary>
+    private async Task CheckOwnersAsync(Table table, CancellationToken stop)
+    {
+        var firstKey = StorageKeys.Of(table.Created, []);
+        var emptyRange = new StorageKeyRange(From: firstKey, To: firstKey);
+        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop);
+    }
+
+    /// <summary>
+    /// Reads a page of a placed table. Unless the backup is local, it needs a majority of each partition's owners.
+    /// </summary>
+    private async Task<ReplicaPage> ReadPlacedAsync(
+        Table table,
+        StorageKeyRange range,
+        RowOptions options,
+        CancellationToken stop
+    )
+    {
+        var page = new PlacedPage(_services, _server, table, range, options);
+        await page.ReadAsync(reservation: null, stop);
+        stop.ThrowIfCancellationRequested();
+        ThrowIfDropped(table);
+
+        // A restore can leave out the rows of placed tables, to load them later. Until then they would be missing here.
+        if (!_acceptsMinority && _services.Layouts.Of(table.Created) is { IsLoading: true })
+        {
+            throw new IOException(
+                $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first"
+            );
+        }
+
+        // However many owners were queried, a majority of each partition's must have responded.
+        var majority = new RowOptions(R: RowOptions.Majority);
+        if (!_acceptsMinority && page.CheckQuorums(majority) is { } few)
+        {
+            throw new IOException(
+                $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, "
+                    + "so the backup might lack acknowledged writes: "
+                    + $"see 'raftctl table copies {table.Name}', or request a local backup"
+            );
+        }
+
+        return RowPages.Merge(page.Pages);
+    }
+
+    private void ThrowIfDropped(Table table)
+    {
+        if (_services.Tables.IsDropped(table.Created))
+        {
+            throw new IOException($"{table.Name} was dropped while the backup was made: make it again");
+        }
+    }
+
+    /// <summary>
+    /// How many voters have responded to the pings so far, and have lost no writes of the table with this index in
+    /// <see cref="_tables"/>.
+    /// </summary>
+    private int CountUsableReplicas(int tableIndex) =>
+        _pings.Count(ping =>
+            ping is { IsCompletedSuccessfully: true, Result: { } replies }
+            && replies[tableIndex].Completeness != Completeness.Incomplete
+        );
+
+    private Task<ReplicaResponse[]?>[] PendingPings() => Array.FindAll(_pings, ping => !ping.IsCompleted);
+
+    private bool HasEnoughReplicas(int tableIndex) => AreEnough(CountUsableReplicas(tableIndex));
+
+    private bool AreEnough(int replicas) => _acceptsMinority || replicas >= _services.Gossip.Membership.Majority;
+
+    private void ThrowIfTooFew(Table table, int replicas)
+    {
+        if (!AreEnough(replicas))
+        {
+            // Replicas reject a dropped table, which looks as if too few had responded.
+            ThrowIfDropped(table);
+            throw new IOException(
+                $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of "
+                    + $"{table.Name} respond and are complete, so the backup might lack "
+                    + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
+            );
+        }
+    }
+}

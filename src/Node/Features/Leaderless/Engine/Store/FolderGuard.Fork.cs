@@ -1,0 +1,146 @@
+using System.Collections.Concurrent;
+
+namespace RaftCluster.Node.Features.Leaderless;
+
+/// <content>
+/// The class checks that this node's replica folder is the one that the cluster knows. This part is the first step for
+/// a folder from before a recovery. It finds the fork: the last revision that the folder shares with the cluster.
+/// FolderGuard.History.cs then drops the tables that were created later. A table's id is the revision that created it,
+/// so a new table could otherwise get the same id, and show their rows.
+/// <para>
+/// Each recovery or restore starts a new history of the cluster, and <c>nodes.HistoryId</c> is the current one's id. A
+/// recovery records the former histories with their forks: the lineage. For example, history H1 is recovered as H2 on
+/// n1, at revision 100. Then n2 rejoins with a folder of H1, gets the lineage in a frame (message) from n1, and finds
+/// the fork 100 in it.
+/// </para>
+/// Releases before 0.4.0 ("older releases") record no lineage, and may leave a wrong history id in a folder.
+/// </content>
+internal sealed partial class FolderGuard
+{
+    /// <summary>The fork of a folder that keeps all its tables.</summary>
+    private const long SharesAll = long.MaxValue;
+
+    /// <summary>The fork of a folder that keeps none of its tables.</summary>
+    private const long SharesNothing = 0;
+
+    /// <summary>Frames arrive concurrently, and only one at a time may save the lineage to disk.</summary>
+    private readonly Lock _lineageGate = new();
+
+    /// <summary>The set of nodes that have sent a frame without a lineage. The values are unused.</summary>
+    private readonly ConcurrentDictionary<string, bool> _nodesWithoutLineage = new(StringComparer.Ordinal);
+
+    /// <summary>The lineage on this node's disk. It may be that of a former history.</summary>
+    private volatile ReplicaLineage? _lineage = ReplicaLineage.Load(options.Data);
+
+    private volatile bool _hasMetOlderNode;
+
+    /// <summary>Whether the cluster was ever recovered or restored. Its first epoch is 1.</summary>
+    private bool WasRecovered => options.Epoch > 1;
+
+    /// <summary>
+    /// The histories from which the cluster's current one was recovered; null while this node does not know them.
+    /// </summary>
+    private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
+
+    /// <summary>
+    /// Finds the fork for <c>FolderMerge</c>, which merges the rows of an old folder back into the cluster at an
+    /// operator's request. Only the tables up to the fork are merged, and none if the fork is unknown.
+    /// </summary>
+    public long LastSharedRevision(LocalReplica aside)
+    {
+        if (FolderMetadata.Of(aside, options.Node) is not { } metadata)
+        {
+            return SharesNothing;
+        }
+
+        return FindFork(metadata, hasRunHere: local.HasServed(aside)) ?? SharesNothing;
+    }
+
+    /// <summary>Finds the fork: the last revision that a folder shares with the cluster.</summary>
+    /// <param name="hasRunHere">
+    /// Whether the folder was used on this node, and not copied here. It matters only if an older release wrote it.
+    /// </param>
+    /// <returns>Null while the fork is unknown.</returns>
+    private long? FindFork(FolderMetadata metadata, bool hasRunHere)
+    {
+        if (metadata.History == nodes.HistoryId)
+        {
+            return SharesAll;
+        }
+
+        if (Lineage is { } lineage)
+        {
+            return lineage.LastSharedRevision(metadata, hasRunHere);
+        }
+
+        return WasRecovered ? FindForkWithoutLineage() : FindForkIfNeverRecovered(metadata, hasRunHere);
+    }
+
+    /// <summary>
+    /// Takes the lineage from a frame's sender if the cluster was recovered and this node lacks it, or records that the
+    /// sender has none.
+    /// </summary>
+    private void LearnLineage(FrameSender? sender)
+    {
+        if (!WasRecovered || Lineage is not null)
+        {
+            return;
+        }
+
+        // Older releases do not describe the sender in their frames.
+        if (sender is null)
+        {
+            _hasMetOlderNode = true;
+        }
+        else if (sender.Lineage is { } received)
+        {
+            lock (_lineageGate)
+            {
+                local.SaveLineage(received);
+                _lineage = received;
+            }
+        }
+        else
+        {
+            _nodesWithoutLineage[sender.Node] = true;
+        }
+    }
+
+    /// <summary>
+    /// The cluster was recovered, and this node lacks the lineage. Normally another node will send it, so the fork is
+    /// unknown (null) for now. But if an older release did the recovery, none exists, and the folder keeps all tables.
+    /// </summary>
+    private long? FindForkWithoutLineage()
+    {
+        // No lineage will come if some node runs an older release, or if every other voter has shown that it has none.
+        var isNoneRecorded = _hasMetOlderNode || gossip.Membership.Others.All(_nodesWithoutLineage.ContainsKey);
+        return isNoneRecorded ? SharesAll : null;
+    }
+
+    /// <summary>
+    /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's, and
+    /// keeps no table. The exception is this node's own folder from an older release, which keeps all.
+    /// </summary>
+    /// <returns>Null while this node does not know the id of its own history yet.</returns>
+    private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
+    {
+        // A node with an empty Raft log uses the cluster id as its history id, until the log brings the real one.
+        // Deciding before that could drop the tables of a valid folder. The real id has certainly arrived if it differs
+        // from the cluster id, or if the log has already brought a table without a leader.
+        if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
+        {
+            var hasLogBroughtTable = tables.Leaderless.Count > 0;
+            return hasLogBroughtTable ? SharesAll : null;
+        }
+
+        var isHistoryIdFinal = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
+        return isHistoryIdFinal ? SharesNothing : null;
+    }
+
+    /// <summary>
+    /// Whether an older release wrote the folder (<c>IsHistoryReliable</c> is false) on this node, in a cluster that
+    /// an older release has created. Such a cluster keeps its cluster id as its history id.
+    /// </summary>
+    private bool IsOwnFolderOfOlderRelease(FolderMetadata metadata, bool hasRunHere) =>
+        !metadata.IsHistoryReliable && hasRunHere && nodes.HistoryId == options.ClusterId;
+}

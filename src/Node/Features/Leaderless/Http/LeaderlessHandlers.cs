@@ -1,0 +1,65 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http;
+
+namespace RaftCluster.Node.Features.Leaderless;
+
+internal sealed class LeaderlessHandlers : ILeaderlessHandlers
+{
+    public ValueTask ServeRowsAsync(Call call, Table table) =>
+        (call.Route!.NamesOneItem, call.Method) switch
+        {
+            (true, "PUT") => LeaderlessRowEndpoint.PutAsync(call, table),
+            (true, "PATCH") => LeaderlessRowEndpoint.PatchAsync(call, table),
+            (true, "DELETE") => LeaderlessRowEndpoint.DeleteAsync(call, table),
+            (true, _) => LeaderlessRowEndpoint.GetAsync(call, table),
+            (false, "POST") => LeaderlessRowEndpoint.PutAsync(call, table, key: null),
+            (false, "DELETE") => call.RejectAsync(TableChecks.NoRangeDelete(table)),
+            (false, _) => LeaderlessRowsEndpoint.GetAsync(call, table),
+        };
+
+    public Task? TryTransact(Call call, TransactionInput input, byte[] body)
+    {
+        if (ReplicaTransaction.TableOf(call, input) is not { } table)
+        {
+            return null;
+        }
+
+        var response = RequestBody.ReserveForDefaults(call, table) is { } problem
+            ? call.RejectAsync(problem)
+            : ReplicaTransaction.RunAsync(call, table, input, body, ReplicaParameters.RetryInfoOf(call));
+        return response.AsTask();
+    }
+
+    public ValueTask PlaceMemberAsync(Call call, string member, Dictionary<string, string> fields, byte[] body) =>
+        ReadPlacement(member, fields, out var zone, out var weight) is { } error
+            ? call.RejectAsync(error)
+            : PlacementRequests.SetMemberAsync(call, member, zone, weight, body);
+
+    private static Problem? ReadPlacement(
+        string id,
+        Dictionary<string, string> fields,
+        out string? zone,
+        out int? weight
+    )
+    {
+        zone = fields.GetValueOrDefault("zone");
+        weight = null;
+        // Besides zone and weight, the body may only repeat the member's id.
+        bool IsAllowed(string name) => name is "zone" or "weight" || (name == "id" && fields[name] == id);
+        if (fields.Keys.FirstOrDefault(name => !IsAllowed(name)) is { } other)
+        {
+            return Problem.Malformed(other, $"{other} can't change together with zone and weight: send two requests");
+        }
+
+        if (MemberInput.ReadNumber(fields, "weight", MemberPlacement.MaxWeight, out weight) is { } badWeight)
+        {
+            return badWeight;
+        }
+
+        return zone is null || NodeName.IsValid(zone)
+            ? null
+            : Problem.Malformed("zone", $"the zone '{zone}' is not a valid name: {NodeName.Form}");
+    }
+}

@@ -1,0 +1,201 @@
+using System.Buffers;
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Features.Leaderless;
+
+/// <summary>
+/// The HTTP handlers for placed tables: tables without a leader whose rows are split into partitions, each of which is
+/// stored on only some members. Those are its owners, which the API calls holders. A move gives a partition to other
+/// owners. The handlers report the owners, pause the moves, and load the rows of a backup.
+/// </summary>
+internal static class TablePlacement
+{
+    private const int MaximumBody = 4096;
+
+    /// <summary>
+    /// The maximum length of a body with rows. One record may be the merge of several records of the maximum length.
+    /// </summary>
+    private const int MaxRowsBodyBytes = 28 << 20;
+
+    /// <summary>Serves <c>GET /v1/tables/{table}/placement</c>.</summary>
+    public static ValueTask GetAsync(Call call)
+    {
+        var includesLayout = false;
+        var problem =
+            TablePath.Read(call, out var table)
+            ?? call.Query.TakeFlag("layout", out includesLayout)
+            ?? call.Query.RejectUnknown("layout");
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : PlacementRequests.ReportAsync(call, table, includesLayout);
+    }
+
+    /// <summary>Serves <c>GET /v1/tables/{table}/holders/{key}</c>.</summary>
+    public static ValueTask GetHoldersAsync(Call call)
+    {
+        byte[] key = [];
+        var problem =
+            TablePath.Read(call, out var table) ?? Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
+        return problem is not null ? call.RejectAsync(problem) : PlacementRequests.LocateAsync(call, table, key);
+    }
+
+    /// <summary>Serves <c>PUT /v1/placement</c>, which pauses or resumes the moves of partitions.</summary>
+    public static async ValueTask PutAsync(Call call)
+    {
+        if (call.Query.RejectUnknown() is { } unknown)
+        {
+            await call.RejectAsync(unknown);
+            return;
+        }
+
+        var (problem, request) = await JsonRequest.ReadAsync(call, MaximumBody, JsonRequest.Types);
+        using (request)
+        {
+            if (request is not null && ReadPaused(request.Json) is { } isPaused)
+            {
+                await PlacementRequests.PauseAsync(call, isPaused, request.Body);
+                return;
+            }
+
+            await call.RejectAsync(
+                problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")
+            );
+        }
+    }
+
+    /// <summary>Serves <c>POST /v1/placement/rows</c>, which loads rows of a backup.</summary>
+    public static async ValueTask LoadAsync(Call call)
+    {
+        if (call.Query.RejectUnknown() is { } unknown)
+        {
+            await call.RejectAsync(unknown);
+            return;
+        }
+
+        var (problem, body) = await RequestBody.ReadAsync(call, MaxRowsBodyBytes);
+        if (problem is not null)
+        {
+            await call.RejectAsync(problem);
+            return;
+        }
+
+        var rows = body.ToArray();
+        call.Request.BodyReader.AdvanceTo(body.End);
+        await PlacementRequests.LoadAsync(call, rows);
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, RowsLoaded loaded)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        return call.EndJsonAsync(new LoadedBody(loaded.Count), ReplicaResponseJson.Default.LoadedBody);
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, PlacementFound found)
+    {
+        var report = found.Report;
+        var layouts = report.Layout.Partitions.Select(
+            (layout, number) => new PartitionBody(number, Names(layout.Owners), Names(layout.Next))
+        );
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        var body = new PlacementBody(
+            report.Table.Name,
+            report.Table.Definition.Leaderless!.N!.Value,
+            report.Layout.Partitions.Length,
+            report.IsSettled,
+            report.Moving,
+            report.Waiting,
+            report.Degraded,
+            report.IsPaused,
+            [
+                .. report.Members.Select(share => new ShareBody(
+                    share.Member.Disk.Node,
+                    share.Member.Zone,
+                    share.Member.Weight,
+                    share.Partitions,
+                    share.Incoming
+                )),
+            ],
+            [.. report.Warnings],
+            [.. report.WaitsFor],
+            found.ShowsLayout ? [.. layouts] : null
+        );
+        return call.EndJsonAsync(body, ReplicaResponseJson.Default.PlacementBody);
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, HoldersFound found)
+    {
+        var (partition, layout, standIns) = found;
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        var body = new HoldersBody(partition, layout.Version, Names(layout.Owners), Names(layout.Next), standIns);
+        return call.EndJsonAsync(body, ReplicaResponseJson.Default.HoldersBody);
+    }
+
+    public static ValueTask WriteResponseAsync(Call call, MovesPaused moves)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        return call.EndJsonAsync(new PausedBody(moves.IsPaused), ReplicaResponseJson.Default.PausedBody);
+    }
+
+    /// <summary>Reads <c>{"paused":true}</c> or <c>{"paused":false}</c>; null for any other JSON.</summary>
+    private static bool? ReadPaused(JsonElement json)
+    {
+        var hasOneMember = json.ValueKind == JsonValueKind.Object && json.GetPropertyCount() == 1;
+        if (!hasOneMember || !json.TryGetProperty("paused", out var paused))
+        {
+            return null;
+        }
+
+        return paused.ValueKind is JsonValueKind.True or JsonValueKind.False ? paused.GetBoolean() : null;
+    }
+
+    private static string[] Names(IEnumerable<Disk> disks) => [.. disks.Select(disk => disk.Node)];
+}
+
+[Described(Name = "TablePlacement")]
+internal sealed record PlacementBody(
+    string Table,
+    [Described("How many replicas a row should have.")] int N,
+    int Partitions,
+    [Described("Whether nothing moves, and nothing is left to move.")] bool Settled,
+    [Described("The partitions that move now.")] int Moving,
+    [Described("The partitions that should move, and have not begun to.")] int Waiting,
+    [Described("The partitions with an owner whose disk is lost or whose member is removed.")] int Degraded,
+    [Described("Whether moves are paused.")] bool Paused,
+    ShareBody[] Members,
+    [Described("What an operator should know, each with its cause.")] string[] Warnings,
+    [Described("The members that hold up moves or a removal: they do not respond, or their disks are low.")]
+        string[] WaitsFor,
+    [Described("Each partition, if layout=true requests that.")] PartitionBody[]? Layout
+);
+
+internal sealed record ShareBody(
+    string Node,
+    string Zone,
+    int Weight,
+    [Described("The partitions that it holds.")] int Partitions,
+    [Described("The partitions that it is being filled with.")] int Incoming
+);
+
+internal sealed record PartitionBody(
+    int Partition,
+    string[] Holders,
+    [Described("The owners after its move; empty when it does not move.")] string[] Next
+);
+
+[Described(Name = "RowHolders")]
+internal sealed record HoldersBody(
+    int Partition,
+    [Described("Rises when the partition's owners change.")] long Step,
+    string[] Holders,
+    [Described("The owners after its move; empty when it does not move.")] string[] Next,
+    [Described("The members that take sloppy writes for absent owners, in their order.")] string[] StandIns
+);
+
+[Described(Name = "LoadedRows")]
+internal sealed record LoadedBody([Described("How many rows belonged to tables that await a load.")] int Loaded);
+
+[Described(Name = "Moves")]
+internal sealed record PausedBody([Described("Whether moves of partitions are paused.")] bool Paused);

@@ -1,0 +1,127 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Features.SignIn;
+
+/// <summary>A rule of an issuer (an identity provider): the right that a JWT with certain claims gets.</summary>
+/// <param name="On">The rows that the right is limited to, such as <c>notes/{sub}/</c>; empty for all rows.</param>
+/// <param name="When">The conditions that the JWT must meet.</param>
+internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On, ImmutableArray<ClaimCondition> When)
+{
+    /// <summary>The maximum number of items in <c>on</c>.</summary>
+    public const int MaxTemplates = 64;
+
+    private static readonly string[] _optionMembers = ["encode", "leases", "limits", "maxBytes"];
+
+    /// <summary>The names of the roles that a rule may give.</summary>
+    public static ImmutableArray<string> Roles { get; } = Rights.Names.Remove(Rights.Text(Right.Site));
+
+    /// <summary>Whether placeholders take integers, and percent-encode the characters that separate scopes.</summary>
+    public bool Encodes { get; init; }
+
+    /// <summary>Whether it allows leases although it is limited to rows.</summary>
+    public bool AllowsLeases { get; init; }
+
+    /// <summary>The limits of each subject that it matches, which take precedence over the issuer's.</summary>
+    public CallerLimits Limits { get; init; } = CallerLimits.None;
+
+    /// <summary>The bytes of keys and values that each of its scopes may hold; null for no limit.</summary>
+    public long? MaxBytes { get; init; }
+
+    /// <summary>
+    /// Whether it uses a setting that older nodes can't parse, and so must be stored with the entry format
+    /// <see cref="StateMachine.EntryFormats.OfIssuerOptions"/>.
+    /// </summary>
+    public bool HasOptions { get; init; }
+
+    /// <summary>Whether a JWT meets all of its conditions.</summary>
+    public bool Matches(JsonElement claims) => When.All(condition => condition.IsMetBy(claims));
+
+    public static ValidationError? Parse(JsonElement json, out IssuerRule rule)
+    {
+        var reader = new ObjectReader(json);
+        var role = reader.Text("role");
+        if (role is null || !Roles.Contains(role))
+        {
+            var roles = $"one of {string.Join(", ", Roles)}";
+            reader.Fail("role", role is null ? $"is missing: {roles}" : $"is {roles}, not '{role}'");
+        }
+
+        var right = Rights.Read(role) ?? Right.None;
+        var on = reader.List<ScopeTemplate>("on", min: 1, MaxTemplates, ParseTemplate);
+        if (!on.IsEmpty && right is not (Right.Read or Right.Write))
+        {
+            reader.Fail("on", $"limits a rule to rows, and the role {role} is not about rows alone");
+        }
+
+        var when = reader.Parse<ImmutableArray<ClaimCondition>>("when", ParseConditions, []);
+        rule = new(right, on, when)
+        {
+            Encodes = reader.Flag("encode"),
+            AllowsLeases = reader.Flag("leases"),
+            Limits = CallerLimits.Read(reader),
+            MaxBytes = reader.Integer("maxBytes", min: 1, long.MaxValue),
+            HasOptions =
+                _optionMembers.Any(name => json.Member(name) is not null)
+                || when.Any(static condition => condition.IsWord),
+        };
+        if ((rule.MaxBytes is not null || rule.AllowsLeases) && (right != Right.Write || on.IsEmpty))
+        {
+            reader.Fail(rule.AllowsLeases ? "leases" : "maxBytes", "is for a rule with the role write and with on");
+        }
+
+        reader.End();
+        return reader.Fault;
+    }
+
+    private static ValidationError? ParseTemplate(JsonElement json, out ScopeTemplate template)
+    {
+        template = null!;
+        return ObjectReader.ParseText(json, out var text)
+            ?? (ScopeTemplate.Read(text, out template) is { } error ? new ValidationError("", error) : null);
+    }
+
+    private static ValidationError? ParseConditions(JsonElement json, out ImmutableArray<ClaimCondition> conditions)
+    {
+        conditions = [];
+        if (json.ValueKind != JsonValueKind.Object)
+        {
+            return new ValidationError(
+                "",
+                $"is {ColumnTypes.Describe(json)}: " + $"an object of claims and values is expected"
+            );
+        }
+
+        foreach (var member in json.EnumerateObject())
+        {
+            var path = JsonPaths.Member("", member.Name);
+            var isWord = member.Name.EndsWith(ClaimCondition.WordSuffix, StringComparison.Ordinal);
+            if (
+                ClaimPointer.Parse(isWord ? member.Name[..^ClaimCondition.WordSuffix.Length] : member.Name)
+                is not { } claim
+            )
+            {
+                return new ValidationError(path, $"names no claim: a claim is {ClaimPointer.Form}");
+            }
+
+            if (member.Value.ValueKind is JsonValueKind.Object or JsonValueKind.Array or JsonValueKind.Null)
+            {
+                return new ValidationError(
+                    path,
+                    "is not a string, a number, true or false: " + "write one rule for each value"
+                );
+            }
+
+            if (isWord && (json.Text(member.Name) is not { Length: > 0 } word || word.Any(char.IsWhiteSpace)))
+            {
+                return new ValidationError(path, "is not one word");
+            }
+
+            conditions = conditions.Add(new(claim, member.Value, isWord));
+        }
+
+        return null;
+    }
+}

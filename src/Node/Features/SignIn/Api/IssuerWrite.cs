@@ -1,0 +1,120 @@
+using System.Text;
+using RaftCluster.Node.Api;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.SignIn;
+
+/// <summary>
+/// Defines an issuer (an identity provider whose JWTs the cluster accepts), or replaces the one with the same name. It
+/// is stored even if its signing keys can't be fetched, so that a user can be locked out while the provider is down.
+/// </summary>
+internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Write
+{
+    private FetchedKeys? _fetched;
+    private Issuer _issuer = new(name, definition, KeySet.Empty, Error: null);
+
+    /// <summary>
+    /// Rejects a caller whose own access expires. It could otherwise define an issuer with its own signing key, and so
+    /// keep access after that time.
+    /// </summary>
+    public static Problem? CheckCaller(Caller? caller) =>
+        caller?.Expires is null
+            ? null
+            : new Problem(ProblemCode.Forbidden, $"'{caller.Name}' has an end date, so it can't define an issuer");
+
+    /// <summary>
+    /// Fetches the provider's signing keys, and then proposes the write, which calls <see cref="Prepare"/>.
+    /// </summary>
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
+    {
+        var keys = request.Node.Get<IssuerKeys>();
+
+        // The fetch gets half of the remaining time, so that the write can still be stored if the provider hangs.
+        _fetched ??= await keys.Fetcher.FetchAsync(definition, deadline.Remaining / 2, deadline.Token);
+
+        // Check and propose one definition at a time, so that no two issuers get the same "iss" claim. This wait needs
+        // no timeout, because each request ahead of it ends at its own deadline.
+        using (await keys.Definitions.AcquireAsync("", cost: 1, CancellationToken.None))
+        {
+            // First apply all committed writes, so that Prepare sees every issuer. CatchUpAsync returns null if that
+            // succeeded.
+            return await Proposals.CatchUpAsync(request, key: null, deadline)
+                ?? await base.DecideAsync(request, key, deadline);
+        }
+    }
+
+    public override Plan Prepare(RequestContext request)
+    {
+        var issuers = request.Node.Get<IssuerKeys>().Issuers.Current;
+        var old = issuers.Named(name);
+        var oldRevision = old?.Revision ?? 0;
+        if (Rejections.OfIfMatch(request.Options, oldRevision, request.Node.Store.Applied.Revision) is { } changed)
+        {
+            return Plan.Reject(changed);
+        }
+
+        // If the fetch has failed, the old keys stay valid, but only if they came from the same place.
+        var known = old?.Definition.FetchesLike(definition) == true ? old : null;
+
+        // A deletion or a refresh of the keys may overtake this write, so If-Match must be checked again when it is
+        // applied. EncodePut makes the issuer's revision the condition of the put. With 0 there is no condition.
+        var requiredRevision = request.Options.IfMatch is null ? 0 : oldRevision;
+
+        // After puts in the fetched keys, or the error of the fetch.
+        _issuer = new Issuer(name, definition, known?.Keys ?? KeySet.Empty, Error: null, requiredRevision)
+        {
+            Withdrawn = known?.Withdrawn ?? [],
+        }.After(_fetched!.Value.FailedIfEmpty());
+        if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
+        {
+            var detail = $"the issuer '{other.Name}' already stands for '{definition.Iss}': add the rules there";
+            return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "issuer"));
+        }
+
+        return old is null && issuers.All.Length >= IssuerDirectory.MaxIssuers
+            ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster has at most {IssuerDirectory.MaxIssuers} issuers"))
+            : Plan.Propose(_issuer.EncodePut());
+    }
+
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Written written] } => new IssuerDefined(
+                written.Version,
+                _issuer with
+                {
+                    Revision = outcome.Revision,
+                }
+            ),
+            Outcome.Transacted => new Result.Rejected(
+                new Problem(ProblemCode.PreconditionFailed, "the issuer has just changed", HeaderNames.IfMatch)
+                {
+                    Revision = outcome.Revision,
+                }
+            ),
+            _ => throw Expect.Unhandled(outcome),
+        };
+}
+
+/// <summary>Deletes an issuer, which ends all of its JWTs.</summary>
+internal sealed class IssuerDeletion(string name)
+    : PlainWrite(
+        EntryCodec.EncodeTransaction(
+            Transaction.Of(new Operation.Delete(SystemTables.Issuers, Encoding.UTF8.GetBytes(name)))
+        )
+    )
+{
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } => new Result.Deleted(
+                outcome.Revision
+            ),
+            Outcome.Transacted => new Result.Rejected(Issuer.Absent(name) with { Revision = outcome.Revision }),
+            _ => throw Expect.Unhandled(outcome),
+        };
+}

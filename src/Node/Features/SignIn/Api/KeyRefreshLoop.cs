@@ -1,0 +1,52 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Consistency;
+
+namespace RaftCluster.Node.Features.SignIn;
+
+/// <summary>
+/// Fetches the public keys of all issuers (the identity providers whose JWTs are accepted) when this node becomes the
+/// leader, and then at an interval, because providers rotate their keys.
+/// </summary>
+internal sealed class KeyRefreshLoop : IAsyncDisposable
+{
+    /// <summary>The time between two rounds.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromMinutes(10);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+
+    /// <summary>Starts the background loop.</summary>
+    public KeyRefreshLoop(NodeServices node) =>
+        _running = WhileLeading.RunAsync(
+            "keys of issuers",
+            node.Consensus,
+            (_, cancellation) => RunAsync(node, cancellation),
+            node.Consensus.Fail,
+            _stopping.Token
+        );
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private static async Task RunAsync(NodeServices node, CancellationToken cancellation)
+    {
+        using var timer = new PeriodicTimer(Interval, node.Time);
+        do
+        {
+            // An issuer whose definition lists its keys has nothing to fetch.
+            foreach (
+                var issuer in node.Get<IssuerKeys>()
+                    .Issuers.Current.All.Where(static one => one.Definition.Keys is null)
+            )
+            {
+                // The result is ignored, because a failure is recorded in the issuer's row, where an operator sees it.
+                _ = await node.Get<IssuerKeys>()
+                    .RefreshAsync(issuer.Name, KeyFetcher.Timeout, acceptsEmpty: false, cancellation);
+            }
+        } while (await timer.WaitForNextTickAsync(cancellation));
+    }
+}

@@ -1,0 +1,56 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
+{
+    public ISiteSessions Sessions { get; } = new SiteSessions(node);
+
+    public bool HasIdentity => service.HasIdentity;
+
+    public Task<bool> WaitForIdentityAsync(CancellationToken cancellation) =>
+        service.WaitForIdentityAsync(cancellation);
+
+    public Problem? CheckSize(IRowReader rows, IEnumerable<Table> tables, Transaction transaction) =>
+        SharedTransactionSize.Check(service, rows, tables, transaction);
+
+    public byte[]? RenewalOf(long lease) => SharedLeases.RenewalOf(node.Store, node.Definitions, lease);
+
+    // Omitting the sites ends the sharing only if that can be the request's one purpose. Any other caller may be a
+    // migration or a starting service that knows nothing of the sharing.
+    public ValidationError? InheritSharing(TableDefinition before, bool namesRevision, ref TableDefinition requested) =>
+        namesRevision && SharingChange.OnlyLacksSharing(before, requested)
+            ? null
+            : SharingChange.InheritSharing(before, ref requested);
+
+    public ValidationError? DecideSharing(
+        IRowReader rows,
+        Table? existing,
+        RequestedDefinition specified,
+        bool isForced,
+        ref TableDefinition definition
+    )
+    {
+        var before = existing?.Definition;
+        definition = specified.HasRule ? definition : SharingChange.ResumeRule(rows, before, definition);
+        if (SharingChange.ValidateAndApply(rows, existing, isForced, ref definition) is { } error)
+        {
+            return error;
+        }
+
+        definition = SharingChange.RecordEnd(
+            before,
+            SharingChange.RetainMergeRules(rows, before, definition),
+            UnixTime.ToMicroseconds(node.Time.GetUtcNow()),
+            isImplied: !specified.HasSites,
+            forcedAt: isForced ? rows.Position.Revision : null
+        );
+        return null;
+    }
+
+    public IReadOnlyList<ConflictView> ListConflicts(IRowReader rows, Table table, byte[]? start, int maxRows) =>
+        SharedConflicts.Read(rows, table, start, maxRows);
+}

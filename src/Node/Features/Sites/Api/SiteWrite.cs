@@ -1,0 +1,104 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// The write behind <c>raftctl site name</c> and <c>raftctl site add</c>. It gives this cluster its name among the
+/// sites (clusters that share tables), or registers another site's addresses, from which the leader then pulls changes.
+/// </summary>
+/// <param name="name">The site.</param>
+/// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
+internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
+{
+    private const int MaxSites = 8;
+
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.ReadRows();
+        var (localSite, others) = SiteRow.ReadAll(rows);
+        var existingSite = others.FirstOrDefault(other => other.Name == name);
+        if (urls.IsEmpty)
+        {
+            return existingSite is null
+                ? NameLocalSite(request, rows, localSite, others)
+                : Reject($"{name} is another site already");
+        }
+
+        return localSite?.Name == name
+            ? Reject($"{name} is this cluster's own name")
+            : RegisterRemoteSite(localSite, existingSite, others.Length);
+    }
+
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written, ..] } done)
+        {
+            throw Expect.Unhandled(outcome);
+        }
+
+        // Let the links see the change at once.
+        request.Node.Get<SiteService>().Wake();
+        return new Result.Written(done.Revision, written.Version);
+    }
+
+    private Plan NameLocalSite(
+        RequestContext request,
+        IRowReader rows,
+        OwnSite? localSite,
+        ImmutableArray<SiteRow> others
+    )
+    {
+        // Other sites, and the definitions of shared tables, refer to this site by its name.
+        if (localSite is not null && localSite.Name != name)
+        {
+            if (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any())
+            {
+                return Reject(
+                    $"this site is known to others as {localSite.Name}: unshare its tables and remove them first"
+                );
+            }
+        }
+
+        // An operator also repeats the name to confirm that a restored or rolled-back cluster is this site. That
+        // - resumes the suspended links, even if a merge may then discard local writes (HasStrandedWrites);
+        // - dismisses the warnings about a rollback (SetBackTime), and about missed changes of other sites (GapTime).
+        // With --skip-replaced-events, a new name records its time, and subscriptions skip the earlier writes of a lost
+        // site that had this name.
+        var options = request.Node.Options;
+        var namedTime = options.SkipsReplacedEvents ? SitePageBuilder.Now(request.Node.Consensus.Clock) : (long?)null;
+        var identity = OwnSite.For(name, options.ClusterId, localSite, namedTime);
+        var put = (identity with { SetBackTime = null, HasStrandedWrites = false }).ToPut();
+        var resumed = others
+            .Where(static other => other.IsSuspended || other.GapTime is not null)
+            .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
+        return Propose(Transaction.Of([put, .. resumed]));
+    }
+
+    private Plan RegisterRemoteSite(OwnSite? localSite, SiteRow? existingSite, int remoteSiteCount)
+    {
+        if (existingSite is null && remoteSiteCount >= MaxSites - 1)
+        {
+            return Reject($"at most {MaxSites} sites are linked, this one among them");
+        }
+
+        // The site's row also has the position up to which its changes were pulled. If that advances meanwhile, this
+        // put sets it back, which is harmless: applying a change twice has no effect. The link stays suspended while a
+        // merge could discard local writes (HasStrandedWrites), until an operator names this site again.
+        var site = (existingSite ?? new SiteRow(urls, Position: 0, Copied: [])) with
+        {
+            Name = name,
+            Urls = urls,
+            IsSuspended = localSite?.HasStrandedWrites == true,
+        };
+        return Propose(Transaction.Of(site.ToPut()));
+    }
+
+    private static Plan Propose(Transaction transaction) =>
+        Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedTables, transaction));
+
+    private static Plan Reject(string why) =>
+        Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));
+}

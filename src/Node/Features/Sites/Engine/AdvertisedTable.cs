@@ -1,0 +1,52 @@
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// One entry in the list of shared tables that a site includes in each page (response) to another site that pulls its
+/// changes. From it, the requesting site creates the table, or updates its own definition.
+/// </summary>
+/// <param name="Definition">Its stored definition.</param>
+/// <param name="Revision">The revision of that definition.</param>
+/// <param name="CopiedRequesterBase">
+/// Tells the requesting site whether replication of this table in the opposite direction has started. Each time a site
+/// starts to share a table, it draws an id for that, called the base. If A requests a page from B, this is the base of
+/// the table at A that B has copied; 0 while B has no complete copy.
+/// </param>
+internal sealed record AdvertisedTable(
+    string Name,
+    string Definition,
+    long Revision,
+    [property: JsonPropertyName("follows")] ulong CopiedRequesterBase
+)
+{
+    private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
+
+    /// <summary>The text of its <see cref="TableLineage"/>; null when it has none.</summary>
+    public string? Lineage { get; init; }
+
+    /// <summary>
+    /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
+    /// cached. Local fields are left out. <c>IsHeld</c> only blocks writes at this site while it catches up.
+    /// The others are needed only where columns are changed, and older releases would reject them.
+    /// </summary>
+    public static string TextOf(TableDefinition definition) =>
+        _texts.GetValue(
+            definition,
+            static source =>
+                Encoding.UTF8.GetString(
+                    DefinitionWriter.Stored(
+                        source with
+                        {
+                            Sharing = source.Sharing with { IsHeld = false },
+                            ChangedDefaults = [],
+                            FormerColumns = [],
+                            IsEnsured = false,
+                        }
+                    )
+                )
+        );
+}

@@ -1,0 +1,237 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>This site's next step in a failover: it stores the moves, and then the phase.</summary>
+/// <param name="Waits">Why the phase can't advance now; null if it does, or is at rest.</param>
+internal sealed record FailoverStep(FailoverPhase Phase, IEnumerable<HomeMove> Moves, string? Waits = null);
+
+/// <summary>
+/// Decides the next step of one <see cref="SiteFailover"/> from the rows and the links, and writes nothing. Each step
+/// can be repeated, so a new leader simply continues. Homes move as an operator would move them: the old home stops and
+/// raises the turn, and the new one adopts that once it has all earlier writes.
+/// </summary>
+/// <remarks>
+/// A site below state version 8 takes no steps. The active site then infers them from its homes and confirmations.
+/// </remarks>
+internal sealed class FailoverSteps(
+    LocalSite local,
+    IRowReader rows,
+    SiteFailover failover,
+    string self,
+    Func<string, LinkState?> linkOf
+)
+{
+    /// <summary>A forced failover gives the site this long to stop by itself, in case it can be reached.</summary>
+    private static readonly TimeSpan _grace = TimeSpan.FromSeconds(2);
+
+    /// <summary>A site that keeps up confirms a write within this time, even if both links are idle.</summary>
+    private static readonly TimeSpan _maxBacklogAge = 4 * SiteClient.LongPollTime;
+
+    /// <summary>The tables that this site shares with the standby, or as the standby with the active site.</summary>
+    private List<Table> Tables =>
+        field ??= [
+            .. SitePageBuilder
+                .SharedTables(rows, local.Definitions)
+                .Where(table =>
+                    table.Definition.Sites.Contains(failover.Site)
+                    && (self != failover.Site || table.Definition.Sites.Contains(failover.To))
+                ),
+        ];
+
+    /// <summary>Whether a site is linked, or shares a table.</summary>
+    public static bool IsKnown(IRowReader rows, Definitions definitions, string site) =>
+        SiteRow.Read(rows, site) is not null
+        || SitePageBuilder.SharedTables(rows, definitions).Any(table => table.Definition.Sites.Contains(site));
+
+    public FailoverStep Decide()
+    {
+        if (failover.Phase == FailoverPhase.Ended || failover.PartnerOf(self) is not { } partner)
+        {
+            return Stay();
+        }
+
+        if (!IsKnown(rows, local.Definitions, partner))
+        {
+            return new(FailoverPhase.Ended, []);
+        }
+
+        return self == failover.To ? AtActiveSite(failover.Site) : AtStandby(failover.To);
+    }
+
+    /// <summary>
+    /// The homes to hand back after a failback at a third site, whose forced failover had replaced this site's; null
+    /// while that is not due.
+    /// </summary>
+    public IEnumerable<HomeMove>? FindLeftovers() =>
+        failover.Phase == FailoverPhase.Ended && (WhyUnheard(failover.Site) ?? WhyNotHandBack()) is null
+            ? HandBack()
+            : null;
+
+    private FailoverStep AtActiveSite(string site) =>
+        failover.Phase switch
+        {
+            FailoverPhase.Preparing => Advance(FailoverPhase.Stopping, WhyUnheard(site)),
+            FailoverPhase.Stopping or FailoverPhase.Stopped when failover.IsForced => Advance(
+                FailoverPhase.Standby,
+                WhyNotForce(),
+                Take().Select(Unblocked)
+            ),
+            FailoverPhase.Stopping when TakesSteps(site) => Stay(WhyUnheard(site) ?? $"{site} has yet to stop"),
+            FailoverPhase.Stopping or FailoverPhase.Stopped => Advance(
+                FailoverPhase.Standby,
+                WhyUnheard(site) ?? WhyHomesRemain() ?? WhyBlocked()
+            ),
+            // A third site may still hand a home to the lost one.
+            FailoverPhase.Standby when failover.IsForced => Stay() with { Moves = Take() },
+            FailoverPhase.Standby when TakesSteps(site) => Stay() with { Moves = TakeUnwritten() },
+            FailoverPhase.Returning when TakesSteps(site) => Stay(WhyUnheard(site) ?? $"{site} has yet to catch up"),
+            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyUnheard(site)),
+            FailoverPhase.Ready => Advance(FailoverPhase.Returned, WhyUnheard(site) ?? WhyNotHandBack(), HandBack()),
+            FailoverPhase.Returned
+                when !TakesSteps(site) && Tables.TrueForAll(table => table.Revision <= linkOf(site)?.Confirmed) => new(
+                FailoverPhase.Ended,
+                []
+            ),
+            FailoverPhase.Returned => Stay(WhyUnheard(site) ?? $"{site} has yet to fetch the last writes"),
+            _ => Stay(),
+        };
+
+    private FailoverStep AtStandby(string active) =>
+        failover.Phase switch
+        {
+            FailoverPhase.Stopping => Advance(FailoverPhase.Stopped, WhyBlocked()) with { Moves = HandOver() },
+            FailoverPhase.Stopped or FailoverPhase.Standby => Stay() with { Moves = HandOver() },
+            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyUnheard(active)),
+            FailoverPhase.Returned => Advance(FailoverPhase.Ended, WhyUnheard(active)),
+            _ => Stay(WhyUnheard(active) ?? $"{active} takes the next step"),
+        };
+
+    private FailoverStep Stay(string? why = null) => new(failover.Phase, [], why);
+
+    private FailoverStep Advance(FailoverPhase next, string? obstacle, IEnumerable<HomeMove>? moves = null) =>
+        obstacle is null ? new(next, moves ?? []) : Stay(obstacle);
+
+    private bool TakesSteps(string site) => PageFeatures.Of(SiteRow.Read(rows, site)?.Format).Failovers;
+
+    /// <summary>Null once a site knows of this phase, and all that it had written by then is here.</summary>
+    private string? WhyUnheard(string site)
+    {
+        var link = linkOf(site);
+        if (link is not { Fault: null })
+        {
+            return link is null ? $"{site} is not linked" : $"the link to {site} waits: {link.Fault.Message}";
+        }
+
+        if (link is not { Copying: null, IsFarBehind: false, CaughtUpHead: { } head })
+        {
+            return $"{self} has yet to catch up with {site}";
+        }
+
+        var hasHeard = !TakesSteps(site) || head.Failovers?.Contains(failover) == true;
+        return hasHeard ? null : $"{site} has yet to hear from {self}";
+    }
+
+    /// <summary>
+    /// A third site may have writes of the lost one that are missing here, and may still forward to it.
+    /// </summary>
+    private string? WhyNotForce()
+    {
+        var age = TimeSpan.FromMicroseconds(local.Now - failover.Turn);
+        var isInGrace = age >= TimeSpan.Zero && age < _grace;
+        foreach (var name in Tables.SelectMany(static table => table.Definition.Sites).Distinct())
+        {
+            if (SiteRow.Read(rows, name) is not { } site || linkOf(name) is not { } link || link.HasFailed(site))
+            {
+                continue;
+            }
+
+            if (isInGrace && (WhyUnheard(name) ?? (name == failover.Site ? WhyHomesRemain() : null)) is { } why)
+            {
+                return why;
+            }
+
+            if (name != failover.Site && link is not { Behind: 0, Copying: null, IsFarBehind: false })
+            {
+                return $"{self} has yet to catch up with {name}";
+            }
+        }
+
+        return null;
+    }
+
+    private string? WhyHomesRemain() =>
+        Tables.Find(table => table.Definition.Homes.Any(home => home.Site == failover.Site)) is { } left
+            ? $"{failover.Site} is still a home of {left.Name}"
+            : null;
+
+    /// <summary>A blocked home may lack writes of its rows, so it can neither write them nor hand them over.</summary>
+    private string? WhyBlocked() =>
+        Tables.Find(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
+            is { } blocked
+            ? $"{self} has yet to synchronize {blocked.Name} with all its sites"
+            : null;
+
+    private string? WhyNotHandBack()
+    {
+        if (KnownFailovers.Read(rows).Of(self) is not null)
+        {
+            return $"{self} must fail back first";
+        }
+
+        // The site may have been away again since it was ready, and writes would stop for that backlog.
+        var link = linkOf(failover.Site);
+        var isNear =
+            link is { Confirmed: { } confirmed }
+            && link.AdvertisedTables.All(static table => table.CopiedRequesterBase != 0)
+            && SiteBacklog.Of(rows, Tables, confirmed, local.Now).Age < _maxBacklogAge;
+        return isNear ? WhyBlocked() : $"{failover.Site} has yet to catch up";
+    }
+
+    private IEnumerable<HomeMove> Take() => Move((_, home) => home.Site == failover.Site, self, from: null);
+
+    /// <summary>
+    /// Takes the new prefixes and tables that a definition has given to the standby, which may be down. It learns of
+    /// the failover before it learns of those, so it has written none of their rows.
+    /// </summary>
+    private IEnumerable<HomeMove> TakeUnwritten()
+    {
+        var copied = (SiteRow.Read(rows, failover.Site)?.Copied ?? []).Select(static copy => copy.Table);
+        var advertised = (linkOf(failover.Site)?.AdvertisedTables ?? []).Select(static table => table.Name);
+        var known = copied.Concat(advertised).ToHashSet(StringComparer.Ordinal);
+        return Move(
+            (table, home) => home.Site == failover.Site && (home.From == self || !known.Contains(table.Name)),
+            self,
+            from: null
+        );
+    }
+
+    /// <summary>A block would wait for the lost site.</summary>
+    private static HomeMove Unblocked(HomeMove move) =>
+        move with
+        {
+            After = move.After with { Sharing = move.After.Sharing with { IsHeld = false } },
+        };
+
+    private IEnumerable<HomeMove> HandOver() =>
+        Move((table, home) => home.Site == self && !table.Definition.Sharing.IsHeld, failover.To, from: self);
+
+    private IEnumerable<HomeMove> HandBack()
+    {
+        var taken = KnownFailovers.Read(rows).Taken.ToHashSet();
+        return Move(
+            (table, home) =>
+                home.Site == self
+                && taken.Contains(new TakenHome(failover.Site, table.Definition.Sharing.Base, home.Prefix)),
+            failover.Site,
+            from: self
+        );
+    }
+
+    private IEnumerable<HomeMove> Move(Func<Table, TableHome, bool> isMoved, string to, string? from) =>
+        Tables.Select(table => new HomeMove(
+            table,
+            HomeDefinition.Move(table.Definition, home => isMoved(table, home), to, from)
+        ));
+}

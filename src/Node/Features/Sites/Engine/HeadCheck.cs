@@ -1,0 +1,214 @@
+using RaftCluster.Node.Core.Identity;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// Step 2 of <see cref="SiteLink"/>: checks each page (response) from another site, before any of its changes is
+/// applied. The page's head has that site's state, and may show that one of the two sites was restored, rolled back or
+/// upgraded. A site takes a new id when it is restored, or notices that it was rolled back. Its old revision numbers
+/// mean nothing under the new id, so the links to it then start over, and copy all tables again. Without this check, a
+/// link at revision 100 would miss the next ten revisions of a site that went back to 90. <c>cursor</c> is the link's
+/// position in memory, which may be ahead of the stored one.
+/// </summary>
+internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
+{
+    private readonly SiteRollbackDetector _localRollback = new(local);
+
+    /// <summary>Handles a rollback, a departure from a table, a restore, a compaction or an upgrade.</summary>
+    /// <param name="self">This site.</param>
+    /// <param name="storedOther">What this site has stored about the other one.</param>
+    /// <param name="head">What the other site reports now.</param>
+    /// <returns>
+    /// Whether it has written something. The link must then drop this page, and continue from the new state.
+    /// </returns>
+    /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
+    public async Task<bool> HandleAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
+    {
+        // 1. This site's disks were swapped: the other site knows of writes or of a start that are missing here.
+        if (await _localRollback.TakeNewIdIfRolledBackAsync(self, head, stop))
+        {
+            LogSetBack(log, storedOther.Name);
+            return true;
+        }
+
+        // 2. The other site was rolled back so far that it uses one of its former ids.
+        ThrowIfIdIsRetired(storedOther, head);
+
+        // 3. The other site no longer lists a table. If it was rolled back, it may have lost the table, not left it.
+        var hasReusedRevision = HasReusedRevision(head);
+        if (!hasReusedRevision && await new Departures(local).HandleAsync(self, storedOther, head, stop))
+        {
+            return true;
+        }
+
+        // 4. The link's position is useless: the other site has a new id, or has compacted the requested revisions.
+        if (head.Site.Id != storedOther.Id || head.Next == PageHead.Compacted)
+        {
+            await RestartAsync(storedOther, head, stop);
+            return true;
+        }
+
+        // 5. The other site was upgraded, and accepts another page format.
+        if (head.Site.Format != storedOther.Format)
+        {
+            _ = await StoreRemoteFormatAsync(self, storedOther, head, stop);
+            return true;
+        }
+
+        // 6. This site was upgraded, and can use newer merge rules.
+        if (ShouldAdoptNewerRules(self, storedOther, head))
+        {
+            await local.AdoptRulesAsync(NewestRulesOf(self), stop);
+            return true;
+        }
+
+        // 7. The other site was rolled back, and still has its id. With a new id, case 4 has restarted the link.
+        var hasLostRevisions = head.Revision < cursor.LastApplied;
+        if (hasLostRevisions || hasReusedRevision)
+        {
+            RewindCursorAndThrow();
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// Whether the other site was rolled back, and has written a revision anew. The cursor's <c>Mark</c> identifies the
+    /// last transaction that the link has read, and the head's <c>Before</c> the one that the site now has there.
+    /// </summary>
+    private bool HasReusedRevision(PageHead head) => LinkPosition.Differ(cursor.Mark, head.Before);
+
+    /// <summary>
+    /// Rejects the page of a site that was rolled back, and makes the retry start at the stored position.
+    /// </summary>
+    /// <remarks>
+    /// Example: the cursor is at revision 100, and the stored position at 80. If the other site went back to 90, the
+    /// link simply continues from 80. If it went back to 70, it sees that this site confirms 80, which it does not
+    /// have. So it notices its rollback, and takes a new id.
+    /// </remarks>
+    /// <exception cref="LinkException">Always.</exception>
+    private void RewindCursorAndThrow()
+    {
+        var lostRevision = cursor.LastApplied;
+        cursor.Rewind();
+        throw new LinkException(
+            LinkReason.OtherSite,
+            $"it has lost its revision {lostRevision}: its folders were rolled back. "
+                + "It gets a new id when it contacts this site. "
+                + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself"
+        );
+    }
+
+    /// <summary>Stalls the link while the other site responds under an id that it had already replaced.</summary>
+    private static void ThrowIfIdIsRetired(SiteRow storedOther, PageHead head)
+    {
+        if (IsAbleToReplaceRetiredId(head) && storedOther.HasRetired(head.Site.Id))
+        {
+            throw new LinkException(
+                LinkReason.OtherSite,
+                "it shows an id that it has retired: its folders were rolled back. "
+                    + "It gets a new id when it contacts this site"
+            );
+        }
+    }
+
+    /// <summary>
+    /// Whether the other site takes a new id once it learns that its id is retired. A release before 0.4.0 does not, so
+    /// waiting for it would not help. Such a release is recognized by not sending <c>IsIdRetired</c> itself.
+    /// </summary>
+    private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
+
+    /// <summary>
+    /// Whether to switch to a newer version of the logic that merges rows (the merge rules). Those versions are
+    /// numbered like the page formats, so a site that accepts format 3 may use version 3. The switch prevents a
+    /// downgrade to 0.2.0. So it waits until it is useful: until a site with a later release shares a table.
+    /// </summary>
+    private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
+    {
+        // MergeRulesVersion is null for version 1. A site of release 0.2.0 accepts only the first page format.
+        var currentRules = self.MergeRulesVersion ?? 1;
+        var sharesWithLaterRelease = PageFeatures.Of(storedOther.Format).NewerMergeRules && !head.Tables.IsEmpty;
+        return NewestRulesOf(self) > currentRules && sharesWithLaterRelease;
+    }
+
+    private static byte NewestRulesOf(OwnSite self) => Math.Min(self.Format, PageFormats.OfNewestRules);
+
+    /// <summary>Records that the other site now accepts another page format, as after an upgrade.</summary>
+    private Task<SiteRow> StoreRemoteFormatAsync(
+        OwnSite self,
+        SiteRow storedOther,
+        PageHead head,
+        CancellationToken stop
+    )
+    {
+        // Comparisons of both sites' rows are numbered (Round). Storing a number that neither site has used starts one.
+        var round = NeedsComparisonAfterUpgrade(self, storedOther, head)
+            ? Math.Max(storedOther.Round, head.Round) + 1
+            : storedOther.Round;
+        return local.StoreRowAsync(storedOther with { Format = head.Site.Format, Round = round }, stop);
+    }
+
+    /// <summary>
+    /// Pages in the older formats don't say which rows are on clients' leases. Once both sites accept a format that
+    /// does, a comparison must fetch that for the tables which are already copied.
+    /// </summary>
+    private static bool NeedsComparisonAfterUpgrade(OwnSite self, SiteRow storedOther, PageHead head)
+    {
+        var hasCopiedWithoutLeases = !storedOther.Copied.IsEmpty && !PageFeatures.Of(storedOther.Format).ClientLeases;
+        var bothAcceptLeases = PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).ClientLeases;
+        return hasCopiedWithoutLeases && bothAcceptLeases;
+    }
+
+    /// <summary>
+    /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
+    /// tables are then copied again. <c>SiteLink</c> calls this too, when an initial copy meets such a compaction.
+    /// </summary>
+    public async Task RestartAsync(SiteRow storedOther, PageHead head, CancellationToken stop)
+    {
+        // With the same id, the cause is the compaction. A new site has no copied tables, and nothing to report.
+        var hasSameId = head.Site.Id == storedOther.Id;
+        var hasCopiedTables = !storedOther.Copied.IsEmpty;
+        if (hasCopiedTables)
+        {
+            LogCompares(
+                log,
+                storedOther.Name,
+                hasSameId ? "has dropped changes that are missing here" : "was restored"
+            );
+        }
+
+        // If rows have TTLs, the compacted revisions may have changed one that has since expired there. No copy brings
+        // that change back. GapTime makes SiteWarnings report this risk.
+        if (hasSameId && hasCopiedTables && SharedLeases.HasDeadlines(local))
+        {
+            storedOther = storedOther with { GapTime = local.Now };
+        }
+
+        // As after any interruption, also request the changes that came from this site (the echo), in case it has lost
+        // them itself.
+        cursor.RestartEcho();
+        status.NoteRestart();
+
+        // Continue at the newest revision. With Copied empty, the link copies every table again.
+        var restarted = storedOther.WithId(head.Site.Id) with
+        {
+            Lineage = head.Site.Lineage,
+            Position = head.Revision,
+            Mark = null,
+            Copied = [],
+            Confirmed = head.Confirmed,
+        };
+        _ = await local.StoreRowAsync(restarted, stop);
+    }
+
+    [LoggerMessage(2303, LogLevel.Warning, "the site {Site} {Why}: all tables that are shared with it are compared")]
+    private static partial void LogCompares(ILogger log, string site, string why);
+
+    [LoggerMessage(
+        2320,
+        LogLevel.Warning,
+        "the folders of this site were rolled back, as the site {Site} shows: it has a new id, "
+            + "and all shared tables are compared"
+    )]
+    private static partial void LogSetBack(ILogger log, string site);
+}

@@ -1,0 +1,146 @@
+using System.Text;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// A row's home is the one site that may write it. This class runs on the leader, and has two jobs. It blocks the
+/// writes to this site's own rows while other sites may have newer versions, as after a restore. And if a home's site
+/// has left the table, it lets the table's owner (the first of its sites) take over that vacant home. Unblocking and
+/// taking over both wait until this site has caught up with all other sites of the table.
+/// <para>
+/// Example: site A is the home of a row, and is restored from a backup. Its last write of the row now exists only at B.
+/// So A rejects writes of its rows until that write has come back. The block is <c>IsHeld</c> in the table's sharing
+/// state.
+/// </para>
+/// </summary>
+/// <param name="caughtUpHead">
+/// Returns another site's state (the head of its response) as of the last time that all its changes had arrived here;
+/// null if they never have.
+/// </param>
+internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
+{
+    /// <summary>
+    /// Blocks this site's writes after a restore, a rollback, or a restart with <c>--strict-homes</c>. Every table with
+    /// homes gets the flag, which affects only the rows whose home this site is.
+    /// </summary>
+    public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
+    {
+        // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
+        if (!Writable.At(local.Consensus.StateVersion).BlockedHomes)
+        {
+            return;
+        }
+
+        foreach (var table in FindTablesWithHomes(local).Where(static table => !table.Definition.Sharing.IsHeld))
+        {
+            _ = await local.DefineAsync(table.Name, table, WithWritesBlocked(table.Definition, isBlocked: true), stop);
+        }
+    }
+
+    /// <summary>
+    /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
+    /// up with all others. <c>SiteLeader</c> calls this at every poll on the leader.
+    /// </summary>
+    public async Task UnblockAndTakeOverAsync(CancellationToken stop)
+    {
+        foreach (var table in FindTablesWithHomes(local))
+        {
+            if (NextDefinition(table) is { } next)
+            {
+                // DefineAsync stores the definition, unless the table has changed since it was read.
+                _ = await local.DefineAsync(table.Name, known: table, next, stop);
+            }
+        }
+    }
+
+    private static TableDefinition WithWritesBlocked(TableDefinition definition, bool isBlocked) =>
+        definition with
+        {
+            Sharing = definition.Sharing with { IsHeld = isBlocked },
+        };
+
+    /// <summary>
+    /// The definition that unblocks writes or takes over homes; null if nothing is due, or this site has not caught up.
+    /// </summary>
+    private TableDefinition? NextDefinition(Table table)
+    {
+        var current = table.Definition;
+        var isBlocked = current.Sharing.IsHeld;
+        var vacantHomes = current.Homes.Where(home => !current.Sites.Contains(home.Site)).ToList();
+        if (!isBlocked && vacantHomes.Count == 0)
+        {
+            return null;
+        }
+
+        if (FindRemoteDefinitionsIfCaughtUp(table) is not { } caughtUp)
+        {
+            return null;
+        }
+
+        var (self, remoteDefinitions) = caughtUp;
+
+        // This site has caught up with all others, so its lost writes are back. Vacant homes wait for the next call.
+        if (isBlocked)
+        {
+            return WithWritesBlocked(current, isBlocked: false);
+        }
+
+        // Two sites must never write one row. So only the table's owner takes over, and only if all sites agree.
+        vacantHomes.RemoveAll(home => remoteDefinitions.Exists(remote => !IsVacantIn(remote, home)));
+        var isTableOwner = current.Sites[0] == self;
+        return isTableOwner && vacantHomes.Count > 0
+            ? HomeDefinition.Move(current, vacantHomes.Contains, self, from: null)
+            : null;
+    }
+
+    /// <summary>
+    /// Whether another site's definition shows a home as vacant too: its site has left, and its entry is the same as
+    /// here. The entry differs if the leaving site has handed the home over, and that news has not arrived here yet.
+    /// </summary>
+    private static bool IsVacantIn(TableDefinition remote, TableHome home) =>
+        !remote.Sites.Contains(home.Site) && remote.Homes.Contains(home);
+
+    /// <summary>
+    /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.
+    /// </summary>
+    private (string Self, List<TableDefinition> RemoteDefinitions)? FindRemoteDefinitionsIfCaughtUp(Table table)
+    {
+        using var rows = local.Store.Read();
+        var self = OwnSite.Read(rows)?.Name;
+        var definitions = new List<TableDefinition>();
+        foreach (var site in table.Definition.Sites.Where(site => site != self))
+        {
+            // A head advertises the definitions of the tables that its site shares with this one. Being caught up with
+            // that site covers this table only if the table's initial copy from there is complete (HasCopyOf).
+            var advertised = caughtUpHead(site)?.Tables.FirstOrDefault(remote => remote.Name == table.Name);
+            if (advertised is null || SiteRow.Read(rows, site)?.HasCopyOf(table) != true)
+            {
+                return null;
+            }
+
+            definitions.Add(StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)));
+        }
+
+        return self is null ? null : (self, definitions);
+    }
+
+    private static List<Table> FindTablesWithHomes(LocalSite local)
+    {
+        // A shortcut: this runs at every poll, and most clusters have no table with homes.
+        if (!local.Store.HasHomes)
+        {
+            return [];
+        }
+
+        using var rows = local.Store.Read();
+        return
+        [
+            .. SitePageBuilder
+                .SharedTables(rows, local.Definitions)
+                .Where(static table => !table.Definition.Homes.IsEmpty),
+        ];
+    }
+}

@@ -1,0 +1,113 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// The row <c>$failovers</c> of <c>$sites</c>. Every head of a page carries <see cref="All"/>, and its receiver merges
+/// that before it reads any change. So a site learns that it is a standby from the first response of any site that
+/// knows it.
+/// </summary>
+/// <param name="All">The last failover of each site, newest first.</param>
+/// <param name="Taken">The homes that this site must hand back.</param>
+/// <param name="StandbyOf">The site that this one has failed over to. The state machine rejects writes by it.</param>
+internal sealed record KnownFailovers(
+    ImmutableArray<SiteFailover> All,
+    ImmutableArray<TakenHome> Taken,
+    string? StandbyOf = null
+)
+{
+    /// <summary>Only the records of sites that were removed can fill the list.</summary>
+    private const int MaxCount = 64;
+
+    /// <summary>The row's revision; 0 if there is none.</summary>
+    [JsonIgnore]
+    public long Revision { get; set; }
+
+    public static KnownFailovers Read(IRowReader rows) =>
+        rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision) is { } row
+            ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.KnownFailovers)! with
+            {
+                Revision = row.Revision,
+            }
+            : new KnownFailovers([], []);
+
+    /// <summary>A site's failover; null if it has none, or that has ended.</summary>
+    public SiteFailover? Of(string site) =>
+        All.FirstOrDefault(one => one.Site == site && one.Phase != FailoverPhase.Ended);
+
+    /// <summary>The failover that keeps a site from writing a table; null for none.</summary>
+    public SiteFailover? OfStandby(string site, TableDefinition table) =>
+        Of(site) is { IsStandby: true } one && table.Sites.Contains(one.To) ? one : null;
+
+    /// <summary>
+    /// The site that may change a table's definition: its first site, or the one that this has failed over to. A site
+    /// gives that up before the other assumes it, in both directions.
+    /// </summary>
+    public string OwnerOf(TableDefinition table, string self)
+    {
+        // The turns rise along the chain, so it has no cycle.
+        var owner = table.Sites[0];
+        while (Of(owner) is { } one && table.Sites.Contains(one.To) && HasMoved(one))
+        {
+            owner = one.To;
+        }
+
+        return owner;
+
+        bool HasMoved(SiteFailover one) =>
+            one.Site == self
+                ? one.Phase >= FailoverPhase.Stopping
+                : one.IsStandby && one.Phase >= FailoverPhase.Standby;
+    }
+
+    /// <summary>
+    /// Merges failovers: the later turn wins, and then the later phase. A site that takes another over ends its own
+    /// earlier failover. So of two sites that have forced each other, only one becomes a standby.
+    /// </summary>
+    public KnownFailovers With(string self, params IEnumerable<SiteFailover> others)
+    {
+        var newestFirst = All.Concat(others)
+            .OrderByDescending(static one => one.Turn)
+            .ThenBy(static one => one.To, StringComparer.Ordinal)
+            .ThenBy(static one => one.Site, StringComparer.Ordinal)
+            .ThenByDescending(static one => one.Phase)
+            .DistinctBy(static one => one.Site)
+            .Take(MaxCount);
+        var all = new List<SiteFailover>();
+        foreach (var one in newestFirst)
+        {
+            var isOverruled = all.Exists(later => later.To == one.Site && later.Phase != FailoverPhase.Ended);
+            all.Add(isOverruled ? one with { Phase = FailoverPhase.Ended } : one);
+        }
+
+        var merged = this with { All = [.. all] };
+        return merged with
+        {
+            // If a third site has taken the standby over since, the homes stay listed until they are handed back.
+            Taken = Taken.RemoveAll(home =>
+                !all.Exists(one => one.Site == home.From && (one.IsStandby || one.To != self))
+            ),
+            StandbyOf = merged.Of(self) is { IsStandby: true } own ? own.To : null,
+        };
+    }
+
+    public bool HasTakenOver(string self, string site) => Of(site) is { IsStandby: true } one && one.To == self;
+
+    /// <summary>The transaction that writes the row, unless that was written since it was read.</summary>
+    public Transaction ToConditionalWrite()
+    {
+        var key = SharedRows.FailoversKey.ToArray();
+        var json = JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.KnownFailovers);
+        return new Transaction(
+            Requires: [],
+            If: [Condition.OnNumber(SystemTables.Sites, key, ConditionSubject.Revision, Comparison.Equal, Revision)],
+            Then: [new Operation.Put(SystemTables.Sites, key, json, SystemTables.ContentType)],
+            Else: []
+        );
+    }
+}

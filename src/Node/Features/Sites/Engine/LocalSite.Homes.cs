@@ -1,0 +1,85 @@
+using System.Text;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>A table as it was read, and its definition with other homes.</summary>
+internal readonly record struct HomeMove(Table Table, TableDefinition After);
+
+/// <content>The part of <see cref="LocalSite"/> that stores moved homes and failovers.</content>
+internal sealed partial record LocalSite
+{
+    private const int MaxMovesPerEntry = 512;
+    private const int MaxMovedBytesPerEntry = 1 << 20;
+
+    public KnownFailovers ReadFailovers()
+    {
+        using var rows = Store.Read();
+        return KnownFailovers.Read(rows);
+    }
+
+    /// <summary>Writes the failovers, unless they have changed since they were read.</summary>
+    public Task StoreAsync(KnownFailovers failovers, CancellationToken stop) =>
+        ProposeAsync(failovers.ToConditionalWrite(), EntryFormats.OfFailovers, stop);
+
+    /// <summary>
+    /// Stores the definitions that differ, many in each entry, because writes are rejected while homes move. The same
+    /// entry notes the homes that come here from a standby, for its failback.
+    /// </summary>
+    /// <param name="failovers">The failovers that the moves were decided by. A change of those fails the write.</param>
+    /// <returns>Whether any definition differed.</returns>
+    public async Task<bool> MoveHomesAsync(
+        string self,
+        KnownFailovers failovers,
+        IEnumerable<HomeMove> moves,
+        CancellationToken stop
+    )
+    {
+        var due = moves.Where(Differs).ToList();
+        var longest = due.Select(static move => (long)move.Table.Bytes).Append(1).Max();
+        foreach (var some in due.Chunk((int)Math.Clamp(MaxMovedBytesPerEntry / longest, 1, MaxMovesPerEntry)))
+        {
+            var taken = some.SelectMany(move => Gains(move, self))
+                .Where(home => failovers.HasTakenOver(self, home.From))
+                .ToList();
+            failovers = failovers with { Taken = [.. failovers.Taken.Union(taken)] };
+            var ofFailovers = failovers.ToConditionalWrite();
+            var write = ofFailovers with
+            {
+                Requires = [.. some.Select(static move => new TableRequirement(move.Table.Name, move.Table.Revision))],
+                Then = [.. some.Select(ToPut), .. taken.Count > 0 ? ofFailovers.Then : []],
+            };
+            var revision = await ProposeAsync(
+                write,
+                some.Max(static move => SitesDefinition.EntryFormatOf(move.After)),
+                stop
+            );
+            failovers = taken.Count > 0 ? failovers with { Revision = revision } : failovers;
+        }
+
+        return due.Count > 0;
+    }
+
+    private static bool Differs(HomeMove move) =>
+        !move.After.Homes.SequenceEqual(move.Table.Definition.Homes)
+        || move.After.Sharing != move.Table.Definition.Sharing;
+
+    private static IEnumerable<TakenHome> Gains(HomeMove move, string self) =>
+        move
+            .After.Homes.Except(move.Table.Definition.Homes)
+            .Where(home => home.Site == self)
+            .Select(home => new TakenHome(
+                home.From ?? HomeDefinition.SiteOf(move.Table.Definition.Homes, Encoding.UTF8.GetBytes(home.Prefix))!,
+                move.After.Sharing.Base,
+                home.Prefix
+            ));
+
+    private static Operation.Put ToPut(HomeMove move) =>
+        new(
+            SystemTables.Tables,
+            Encoding.UTF8.GetBytes(move.Table.Name),
+            DefinitionWriter.Stored(move.After),
+            SystemTables.ContentType
+        );
+}

@@ -1,0 +1,222 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// This cluster, as the links to other sites and the background jobs of shared tables use it: it reads rows and
+/// definitions, and proposes transactions to the Raft log. <c>LocalSite.Merges.cs</c> applies another site's changes.
+/// </summary>
+/// <remarks>
+/// Every log entry names a format, and is proposed only if all members can apply that format. So each write here picks
+/// a format that keeps it from members of releases which would apply it wrongly. A write that does not succeed throws a
+/// <see cref="LinkException"/>, and its caller tries again later.
+/// </remarks>
+/// <param name="Consensus">Proposes the received changes.</param>
+/// <param name="Store">The rows.</param>
+/// <param name="Definitions">Finds tables.</param>
+/// <param name="Time">The node's clock.</param>
+/// <param name="CheckDiskSpace">
+/// Returns why the disks lack space for an encoded transaction and its weight, an estimate of the bytes that applying
+/// it needs; null if they have the space.
+/// </param>
+internal sealed partial record LocalSite(
+    IConsensus Consensus,
+    IStateMachine Store,
+    Definitions Definitions,
+    TimeProvider Time,
+    Func<byte[], long, string?> CheckDiskSpace
+)
+{
+    /// <summary>The format of log entries that only nodes which know the merge rules with deadlines accept.</summary>
+    private const byte FormatOfRulesWithDeadlines = EntryFormats.OfSharedExpiry;
+
+    private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
+
+    /// <summary>Whether this leader has received a keep-alive for a lease (by its id) that is still alive.</summary>
+    public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
+
+    /// <summary>The revision that this node had applied when it became the leader.</summary>
+    public long LeaderSince { get; init; }
+
+    /// <summary>Makes the leader advance the failovers now, instead of at its next poll.</summary>
+    public Action Wake { get; init; } = static () => { };
+
+    /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
+    public Func<bool> IsDiskLow { get; init; } = static () => false;
+
+    /// <summary>
+    /// The tables that a site shares with this one, as it last advertised them; null before its first response.
+    /// </summary>
+    public Func<string, ImmutableArray<AdvertisedTable>?> AdvertisedBy { get; init; } = static _ => null;
+
+    /// <summary>The memory budget for the rows of tables that are being copied.</summary>
+    public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;
+
+    /// <summary>The cluster's clock, in microseconds since 1970.</summary>
+    public long Now => SitePageBuilder.Now(Consensus.Clock);
+
+    /// <summary>The newest position that this node has applied.</summary>
+    public TimelinePosition Position
+    {
+        get
+        {
+            var timelines = Store.Timelines;
+            return timelines.At(timelines.Revision);
+        }
+    }
+
+    /// <summary>
+    /// The version of the logic by which this site merges rows (the merge rules): 2 to 4, or null for version 1.
+    /// </summary>
+    public int? MergeRulesVersion
+    {
+        get
+        {
+            using var rows = Store.Read();
+            return OwnSite.Read(rows)?.MergeRulesVersion;
+        }
+    }
+
+    public Table? FindTable(string table)
+    {
+        using var rows = Store.Read();
+        return Definitions.Find(rows, table, rows.Position.Revision);
+    }
+
+    /// <summary>Writes a definition, unless the table has changed since it was read.</summary>
+    /// <returns>The table afterwards; null if a client has dropped it since.</returns>
+    public Task<Table?> DefineAsync(string table, Table? known, TableDefinition definition, CancellationToken stop) =>
+        DefineAsync(table, known, definition, isEndImplied: false, stop);
+
+    /// <summary>
+    /// Like the other overload. <paramref name="isEndImplied"/> says that a client of another site has ended the
+    /// sharing by omitting <c>sites</c>, perhaps by accident. That is stored only so that operators are warned.
+    /// </summary>
+    public async Task<Table?> DefineAsync(
+        string table,
+        Table? known,
+        TableDefinition definition,
+        bool isEndImplied,
+        CancellationToken stop
+    )
+    {
+        // This site can't tell how the owner has lost a column, so it never takes one for dropped.
+        definition = definition with
+        {
+            IsEnsured = known is { Definition.IsEnsured: true },
+            FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
+                ? FormerColumn.After(known?.Definition, definition, named: null)
+                : [],
+        };
+        var put = new Operation.Put(
+            SystemTables.Tables,
+            Encoding.UTF8.GetBytes(table),
+            DefinitionWriter.Stored(SharingChange.RecordEnd(known?.Definition, definition, Now, isEndImplied)),
+            SystemTables.ContentType
+        );
+
+        // The revision 0 requires that the table does not exist yet.
+        var unchanged = new TableRequirement(table, known?.Revision ?? 0);
+        var widening = AdoptedIndexes.Widen(this, known, definition, stop);
+        var define = new Transaction(Requires: [unchanged], If: [], Then: [put, .. widening], Else: []);
+        _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
+        return FindTable(table);
+    }
+
+    /// <summary>Writes a transaction, in the oldest entry format that has shared tables.</summary>
+    /// <returns>The revision afterwards.</returns>
+    /// <exception cref="LinkException">It was not written, or may not have been.</exception>
+    public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfSharedTables, stop);
+
+    /// <summary>
+    /// Proposes a transaction that changes this site's <see cref="OwnSite.Origin"/>, in the entry format that this
+    /// requires.
+    /// </summary>
+    public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
+
+    /// <summary>
+    /// Proposes a transaction that may remove unused writer ids from rows' version vectors, in the entry format that
+    /// this requires.
+    /// </summary>
+    public Task FoldOriginsAsync(Transaction transaction, CancellationToken stop) =>
+        ProposeAsync(transaction, EntryFormats.OfFoldedOrigins, stop);
+
+    /// <summary>
+    /// Switches this site to a later version of the merge rules. The entry has the format that introduced that version,
+    /// so that nodes which don't know those rules can't apply it. The versions have the same numbers as the page
+    /// formats, so the constants of those serve here.
+    /// </summary>
+    public Task AdoptRulesAsync(int rules, CancellationToken stop)
+    {
+        using var rows = Store.Read();
+        var format = rules switch
+        {
+            PageFormats.Second => FormatOfRulesWithDeadlines,
+            PageFormats.Third => EntryFormats.OfHeldVersions,
+            _ => EntryFormats.OfFoldedOrigins,
+        };
+        return ProposeAsync(
+            (OwnSite.Read(rows)! with { MergeRulesVersion = rules }).ToConditionalWrite(rows),
+            format,
+            stop
+        );
+    }
+
+    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
+    {
+        var encoded = EntryCodec.EncodeTransactionWithFormat(RaiseForMergeRules(format), transaction);
+        ThrowIfDiskLacksSpace(transaction, encoded, weight);
+        using var limit = new TimeLimit(_proposalTimeout, Time, stop);
+        return RevisionOrThrow(await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token));
+    }
+
+    /// <summary>
+    /// Once this site has left version 1 of the merge rules, nodes that know only that version would merge differently.
+    /// So every entry then gets a format that they can't apply.
+    /// </summary>
+    private byte RaiseForMergeRules(byte format) =>
+        MergeRulesVersion is null ? format : Math.Max(format, FormatOfRulesWithDeadlines);
+
+    /// <summary>
+    /// Only changes of rows are checked. An entry that only stores a position or a name needs almost no space. It must
+    /// also pass on a full disk, because a stored confirmation lets history be compacted.
+    /// </summary>
+    private void ThrowIfDiskLacksSpace(Transaction transaction, byte[] encoded, long weight)
+    {
+        var changesRows = weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..];
+        if (changesRows && CheckDiskSpace(encoded, weight) is { } spaceProblem)
+        {
+            // The reason Here means that the link is stalled by this cluster, not by the other site.
+            throw new LinkException(LinkReason.Here, spaceProblem);
+        }
+    }
+
+    private static long RevisionOrThrow(Proposal proposal) =>
+        proposal switch
+        {
+            Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,
+            // A condition has failed. With the reason Starting, a link retries without reporting a fault.
+            Proposal.Done => throw new LinkException(
+                LinkReason.Starting,
+                "the site or a table was changed here meanwhile"
+            ),
+            Proposal.TooNew => throw new LinkException(
+                LinkReason.Version,
+                "not all nodes here run a version with shared tables: 'raftctl status' shows them"
+            ),
+            Proposal.NoSpace tight => throw new LinkException(
+                LinkReason.Here,
+                $"the disk of {tight.Node} has too little free space for the changes: give it more space"
+            ),
+            Proposal.Overloaded => throw new LinkException(LinkReason.Here, "too many writes wait in this cluster"),
+            _ => throw new LinkException(LinkReason.Here, "this cluster commits no writes now"),
+        };
+}

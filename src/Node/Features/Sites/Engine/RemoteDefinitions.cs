@@ -1,0 +1,84 @@
+using System.Text;
+using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// The first check of <see cref="DefinitionSync"/>: parses and validates the table definitions that another site
+/// advertises, so that this site stores none that is invalid or that it only partly understands. Every replication
+/// response (page) from that site lists all of them, so each result is cached until its text changes.
+/// </summary>
+internal sealed class RemoteDefinitions
+{
+    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _cache = new(StringComparer.Ordinal);
+
+    /// <summary>
+    /// How many tables have a cached definition. The caller clears the cache when that is more than a page advertises,
+    /// so that the definitions of dropped tables don't accumulate.
+    /// </summary>
+    public int CachedCount => _cache.Count;
+
+    /// <summary>Discards the cached definitions.</summary>
+    public void ClearCache() => _cache.Clear();
+
+    /// <summary>Returns a table's definition: the same instance as before while its text is unchanged.</summary>
+    /// <exception cref="LinkException">It is invalid, or needs a later release.</exception>
+    public TableDefinition Parse(AdvertisedTable advertised, string localSite, string remoteSite)
+    {
+        if (_cache.TryGetValue(advertised.Name, out var cached) && cached.Text == advertised.Definition)
+        {
+            return cached.Definition;
+        }
+
+        var text = Encoding.UTF8.GetBytes(advertised.Definition);
+        var definition = StoredDefinition.Read(text);
+
+        // Reading ignores unknown JSON members, and writing always gives the same text for one definition. So if the
+        // text differs after writing it back, it is from a later release, whose settings this one would not apply.
+        if (!DefinitionWriter.Stored(definition).AsSpan().SequenceEqual(text))
+        {
+            throw new LinkException(
+                LinkReason.Version,
+                $"its definition of {advertised.Name} has parts that this version does not know: upgrade this site"
+            );
+        }
+
+        if (Validate(advertised.Name, definition, localSite, remoteSite) is { } error)
+        {
+            throw new LinkException(
+                LinkReason.Definition,
+                $"its table {advertised.Name} can't be made here: {error.Path} {error.Detail}"
+            );
+        }
+
+        _cache[advertised.Name] = (advertised.Definition, definition);
+        return definition;
+    }
+
+    /// <summary>Validates a definition as if a client had sent it, and checks that it names both sites.</summary>
+    private static ValidationError? Validate(
+        string table,
+        TableDefinition definition,
+        string localSite,
+        string remoteSite
+    )
+    {
+        // Homes name the one site that may write certain rows. That may be a site which has since left the table. A
+        // client could not define it so, and the validation would fail. So here the other site gets all homes.
+        var withValidHomes = definition with
+        {
+            Homes = [.. definition.Homes.Select(home => home with { Site = remoteSite })],
+        };
+
+        // The validation is part of parsing a client's JSON, so write the definition as JSON and parse it again.
+        using var json = JsonDocument.Parse(DefinitionWriter.ForSites(withValidHomes));
+        if (DefinitionReader.Read(table, json.RootElement, out _) is { } error)
+        {
+            return error;
+        }
+
+        var namesBothSites = definition.Sites.Contains(localSite) && definition.Sites.Contains(remoteSite);
+        return namesBothSites ? null : new ValidationError("sites", "does not name both sites");
+    }
+}

@@ -1,0 +1,86 @@
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// Replicates the keep-alives of shared rows with a TTL. A put with a TTL creates an implicit lease, whose keep-alives
+/// normally stay in the leader's memory. But other sites expire a shared row at the deadline in its record, so a
+/// renewal here must go through the log and move that deadline. <see cref="EarlyExpiries"/> handles the keep-alives
+/// from before a table was shared.
+/// <para>
+/// Example: a row is put at site A at 10:00 with a TTL of five minutes, so B would expire it at 10:05. A keep-alive at
+/// A at 10:04 moves the deadline in the row's record to 10:09, and the link carries that record to B.
+/// </para>
+/// </summary>
+internal static class SharedLeases
+{
+    private const int RenewalsPerEntry = 100;
+
+    /// <summary>
+    /// The encoded transaction for a client's keep-alive of an implicit lease with shared rows, which moves their
+    /// deadline. It is null for other leases, whose renewal needs no log entry.
+    /// </summary>
+    public static byte[]? RenewalOf(IStateMachine store, Definitions definitions, long id)
+    {
+        using var rows = store.Read();
+        return IsShared(rows, definitions, id)
+            ? EntryCodec.EncodeTransaction(Transaction.Of(new Operation.RenewExpiry(id)))
+            : null;
+    }
+
+    /// <summary>Moves the deadlines of leases to a full TTL from now, through the log.</summary>
+    public static async Task RenewAsync(LocalSite local, IEnumerable<long> leases, CancellationToken stop)
+    {
+        foreach (var chunk in leases.Chunk(RenewalsPerEntry))
+        {
+            _ = await local.ProposeAsync(
+                Transaction.Of([.. chunk.Select(static id => new Operation.RenewExpiry(id))]),
+                stop
+            );
+        }
+    }
+
+    /// <summary>Whether any shared row has a deadline.</summary>
+    public static bool HasDeadlines(LocalSite local)
+    {
+        using var rows = local.Store.Read();
+        return ExpiryLeases.WithReplicatedDeadline(rows).Any();
+    }
+
+    /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>
+    public static bool HasRowOnClientLease(IRowReader rows, string table) =>
+        LeaseRecord
+            .All(rows)
+            .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
+
+    // Whether a lease is implicit, and its deadline must be replicated.
+    private static bool IsShared(IRowReader rows, Definitions definitions, long id)
+    {
+        var revision = rows.Position.Revision;
+
+        // MergeRulesVersion is null while the site merges rows like the oldest release, which replicates no deadlines.
+        if (OwnSite.Read(rows)?.MergeRulesVersion is null)
+        {
+            return false;
+        }
+
+        if (
+            rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } stored
+            || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease
+        )
+        {
+            return false;
+        }
+
+        // A lease gets a shared id (0 is none) when its deadline is first replicated. From then on it is always renewed
+        // through the log, even without shared rows. It may get some again, and its stored deadline must be right then.
+        return lease.SharedId != 0 || rows.RowsOfLease(id).Any(IsInSharedTable);
+
+        bool IsInSharedTable(RowName row) =>
+            definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false };
+    }
+}

@@ -1,0 +1,63 @@
+using System.Text.Json.Serialization;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>The steps of a failover from eu to us, and of its failback. They only advance.</summary>
+internal enum FailoverPhase
+{
+    /// <summary>us catches up, while eu still writes.</summary>
+    Preparing,
+
+    /// <summary>eu must stop writing, and hand its homes over. A forced failover starts here.</summary>
+    Stopping,
+
+    /// <summary>eu has done so, and us fetches its last writes.</summary>
+    Stopped,
+
+    /// <summary>us serves. Only an operator ends this phase.</summary>
+    Standby,
+
+    /// <summary>eu catches up, while us still writes.</summary>
+    Returning,
+
+    /// <summary>eu has caught up, and us must hand the homes back.</summary>
+    Ready,
+
+    /// <summary>us has done so, and eu fetches its last writes.</summary>
+    Returned,
+
+    /// <summary>eu serves again. The record stays, so that no site brings an earlier phase back.</summary>
+    Ended,
+}
+
+/// <summary>One site's last failover to another.</summary>
+/// <param name="Site">The site that becomes a standby.</param>
+/// <param name="To">The site that takes over.</param>
+/// <param name="Turn">
+/// Orders all failovers. It is the time of the request in microseconds since 1970, raised above all known turns, so
+/// that it also orders the requests of sites that are cut off or were restored.
+/// </param>
+/// <param name="IsForced">Whether the homes are taken without the standby's last writes.</param>
+internal sealed record SiteFailover(string Site, string To, long Turn, FailoverPhase Phase, bool IsForced)
+{
+    /// <summary>A turn from another site must be a time before the year 6500.</summary>
+    public const long MaxTurn = 1L << 57;
+
+    /// <summary>Whether <see cref="Site"/> must not write.</summary>
+    [JsonIgnore]
+    public bool IsStandby => Phase is >= FailoverPhase.Stopping and <= FailoverPhase.Ready;
+
+    /// <summary>Whether the sites advance it by themselves.</summary>
+    [JsonIgnore]
+    public bool IsMoving => Phase is not (FailoverPhase.Standby or FailoverPhase.Ended);
+
+    /// <summary>The other one of its two sites; null for a third site.</summary>
+    public string? PartnerOf(string site) =>
+        site == Site ? To
+        : site == To ? Site
+        : null;
+}
+
+/// <summary>A home that this site has taken in a failover, and hands back in the failback.</summary>
+/// <param name="Base">The id of the table's sharing, which a later table of the same name does not have.</param>
+internal sealed record TakenHome(string From, ulong Base, string Prefix);

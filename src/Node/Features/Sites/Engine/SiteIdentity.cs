@@ -1,0 +1,120 @@
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// Keeps the row <see cref="OwnSite"/> up to date, which says who this cluster is among the sites that share tables. On
+/// the leader, <c>SiteLeader</c> polls it for two things: an id for a new or restored site, and the newest format of
+/// pages (replication responses) that the cluster accepts after an upgrade.
+/// </summary>
+/// <remarks>
+/// A restored site has lost its latest writes, and will use their revision numbers again. Its new id tells the other
+/// sites that their positions in its log are void. It also keeps new writes from seeming to replace the lost ones. So
+/// clients may not write until the id is stored.
+/// </remarks>
+internal sealed class SiteIdentity
+{
+    private readonly TaskCompletionSource _assigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly LocalSite _local;
+    private readonly NodeOptions _options;
+
+    public SiteIdentity(LocalSite local, NodeOptions options)
+    {
+        (_local, _options) = (local, options);
+        if (FindNewIdentity() is null)
+        {
+            _assigned.SetResult();
+        }
+    }
+
+    /// <summary>Completes once the site has its id, or at once if it needs no new one. Writes wait for it.</summary>
+    public Task Assigned => _assigned.Task;
+
+    /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
+    public async Task EnsureAsync(CancellationToken leadershipEnded)
+    {
+        try
+        {
+            if (FindNewIdentity() is { } identityUpdate)
+            {
+                // Clients may write as soon as the new id is stored. So first block writes to the rows that only this
+                // site may write (whose home it is), because a restored site may lack their latest versions.
+                await HomeManager.BlockWritesAsync(_local, leadershipEnded);
+                _ = await _local.ProposeAsync(identityUpdate, leadershipEnded);
+            }
+        }
+        catch (LinkException fault) when (fault.Reason == LinkReason.Version)
+        {
+            // The proposal was rejected, because some members are too old for shared tables. So no table is shared, and
+            // writes need not wait for an id.
+        }
+
+        _ = _assigned.TrySetResult();
+    }
+
+    /// <summary>The transaction that gives a new or restored site its id; null if none is needed.</summary>
+    private Transaction? FindNewIdentity()
+    {
+        using var rows = _local.Store.Read();
+        var self = OwnSite.Read(rows);
+
+        // The stored name, or else the one from the node's options. A cluster with neither is not a site.
+        var name = self?.Name ?? _options.Site;
+
+        // Cluster is the id of the cluster that generated the site's id. A restored cluster has another one.
+        var hasIdOfThisCluster = self?.Cluster == _options.ClusterId;
+        if (name is null || hasIdOfThisCluster)
+        {
+            return null;
+        }
+
+        // A new cluster may take the name of a lost one, and then receives that one's writes from the other sites. With
+        // --skip-replaced-events, subscriptions skip those from before namedTime. A restore keeps the stored time.
+        var namedTime = _options.SkipsReplacedEvents ? _local.Now : (long?)null;
+        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
+        var identityUpdate = identity.ToConditionalWrite(rows);
+        return identityUpdate with { Then = [.. identityUpdate.Then, .. SuspendLinksIfRestored(rows, self)] };
+    }
+
+    /// <summary>
+    /// A restored cluster may be a copy for a test, which must not touch the live sites. So these writes suspend its
+    /// links to all other sites, unless an operator has restored it with <c>--replace-site</c>.
+    /// </summary>
+    /// <param name="stored">The identity from before the restore; null for a new site.</param>
+    private IEnumerable<Operation> SuspendLinksIfRestored(IRowReader rows, OwnSite? stored)
+    {
+        var isRestored = stored is not null;
+        var otherSites = SiteRow.ReadAll(rows).Others;
+        var sitesToUpdate = isRestored ? otherSites : [];
+
+        // The option is ignored if the site has writes that a merge could delete. The operator must first save those.
+        var isReplacement =
+            stored is { HasStrandedWrites: false } && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
+        return sitesToUpdate.Select(site => (site with { IsSuspended = !isReplacement }).ToPut());
+    }
+
+    /// <summary>
+    /// The transaction that records which page format this site accepts; null if its row is up to date. The leader
+    /// calls this at every poll while it knows another site.
+    /// </summary>
+    public Transaction? FindNewFormat()
+    {
+        using var rows = _local.Store.Read();
+        if (OwnSite.Read(rows) is not { } self)
+        {
+            return null;
+        }
+
+        var configured = WithFormat(self);
+        return configured == self ? null : configured.ToConditionalWrite(rows);
+    }
+
+    /// <summary>
+    /// Sets the newest page format that the cluster's state version allows. Other sites send no newer pages than that.
+    /// On a follower it changes nothing, because only the leader stores the identity.
+    /// </summary>
+    private OwnSite WithFormat(OwnSite self) =>
+        _local.Consensus.LedTerm != 0 ? self with { Format = PageFormats.OfNode(_local.Consensus.StateVersion) } : self;
+}

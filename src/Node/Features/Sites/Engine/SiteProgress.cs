@@ -1,0 +1,190 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// A snapshot of how far this site has replicated the other sites. <c>SiteWaits</c> asks it whether all changes that a
+/// client's session has seen elsewhere have arrived. That is the second step in letting a client read its own writes at
+/// another site; in the first, <see cref="SharedRevision"/> has put a revision into its session token. Without the
+/// wait, a client that moves here could read older rows than it has already seen. The link that pulls another site's
+/// changes stores its position in the same log entry as the rows, so a follower can tell as well as the leader.
+/// </summary>
+/// <remarks>
+/// Example: a client writes at site B, and gets a session token with revision 120 of B. Its read at A may go on in
+/// either of two cases:
+/// <list type="bullet">
+/// <item>A's link to B has stored the position 120 or a later one.</item>
+/// <item>A has applied all changes of a third site C, up to a point at which C had revision 120 of B. C passes on the
+/// changes of B, and reports how far it has them. That is a relayed position.</item>
+/// </list>
+/// A <c>SitePosition</c> is a revision of one site, which it names by the site's lineage: the site's first id, whose
+/// upper 32 bits are a hash of the site's name. A <see cref="SiteRow"/> has the <c>Id</c> 0 and no lineage until its
+/// site has responded for the first time.
+/// </remarks>
+internal sealed class SiteProgress
+{
+    /// <summary>This site's name; null while it has failed over, and so owns no table.</summary>
+    private readonly string? _nameAsOwner;
+    private readonly Link[] _links;
+    private readonly Dictionary<string, Table> _sharedTables;
+
+    /// <summary>The names of the sites that are linked with this one, or with one of those.</summary>
+    private readonly Dictionary<ulong, string> _namesByLineage = [];
+
+    public SiteProgress(IRowReader rows, Definitions definitions)
+    {
+        Revision = rows.Position.Revision;
+        var (own, others) = SiteRow.ReadAll(rows);
+        _nameAsOwner = own is not null && KnownFailovers.Read(rows).Of(own.Name) is null ? own.Name : null;
+        _links = [.. others.Select(static site => new Link(site))];
+        _sharedTables = SitePageBuilder
+            .SharedTables(rows, definitions)
+            .ToDictionary(static table => table.Name, StringComparer.Ordinal);
+        var names = _sharedTables
+            .Values.SelectMany(static table => table.Definition.Sites)
+            .Concat(_links.Select(static link => link.Site.Name))
+            .ToHashSet(StringComparer.Ordinal);
+
+        // Operators and table definitions know a site by its name, and positions by its lineage. The hash in a lineage
+        // can't be reversed, so try each known name on it.
+        foreach (var position in _links.SelectMany(static link => link.Positions))
+        {
+            if (names.FirstOrDefault(name => IsNamed(position.Lineage, name)) is { } name)
+            {
+                _namesByLineage[position.Lineage] = name;
+            }
+        }
+    }
+
+    /// <summary>The local revision of this snapshot.</summary>
+    public long Revision { get; }
+
+    public IEnumerable<string> SharedTables => _sharedTables.Keys;
+
+    /// <summary>
+    /// The sending side of relayed positions: how far this site has replicated third sites, to report to the site that
+    /// pulls its changes (<see cref="PageHead.Relayed"/>). Null if no table has a third site.
+    /// </summary>
+    /// <param name="requester">The site that pulls the changes.</param>
+    /// <param name="rows">This site's rows.</param>
+    /// <param name="tables">The tables that this site shares with the requester.</param>
+    public static ImmutableArray<SitePosition>? RelayedTo(string requester, IRowReader rows, ICollection<Table> tables)
+    {
+        if (tables.All(static table => table.Definition.Sites.Length <= 2))
+        {
+            return null;
+        }
+
+        var relayed = ImmutableArray.CreateBuilder<SitePosition>();
+        var thirdSites = SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0);
+        foreach (var third in thirdSites)
+        {
+            var tablesOfAllThree = tables.Where(table => table.Definition.Sites.Contains(third.Name)).ToList();
+            if (tablesOfAllThree.Count > 0)
+            {
+                relayed.Add(PositionToRelay(third, tablesOfAllThree));
+            }
+        }
+
+        return relayed.ToImmutable();
+    }
+
+    public bool IsShared(string table) => _sharedTables.ContainsKey(table);
+
+    /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
+    public string? NameOf(ulong lineage) => _namesByLineage.GetValueOrDefault(lineage) ?? NameOfNewLink(lineage);
+
+    /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
+    /// <param name="seen">The session's positions.</param>
+    /// <param name="table">
+    /// The table of the request. Sites that it does not list are checked too, because one of them may have just been
+    /// added to it, or have created a table of that name. The table's owner (the first of its sites) skips them,
+    /// because it adds the sites itself.
+    /// </param>
+    public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
+    {
+        var shared = _sharedTables.GetValueOrDefault(table);
+        foreach (var position in seen)
+        {
+            if (NameOf(position.Lineage) is not { } name)
+            {
+                continue;
+            }
+
+            var isHere =
+                shared is null || shared.Definition.Sites.Contains(name)
+                    ? HasArrived(position, shared)
+                    : shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
+            if (!isHere)
+            {
+                return name;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>How far this site has a third site's changes of the given tables.</summary>
+    private static SitePosition PositionToRelay(SiteRow third, List<Table> tables)
+    {
+        if (!tables.TrueForAll(new Link(third).Follows))
+        {
+            // The link skips the changes of some table, so its position promises nothing.
+            return new SitePosition(third.Lineage, third.Id, Revision: 0, Time: 0);
+        }
+
+        // Mark is the link's position. While the third site is idle, the last position before that (IdleSince) is
+        // reported. Otherwise each stored position would make the requester store one too, and no site would ever rest.
+        var mark = third.IdleSince ?? third.Mark;
+        return new SitePosition(third.Lineage, third.Id, mark?.Revision ?? 0, mark?.Time ?? 0);
+    }
+
+    /// <summary>Whether a lineage belongs to the site with this name.</summary>
+    private static bool IsNamed(ulong lineage, string name) => lineage >> 32 == SiteNames.HashOf(name);
+
+    /// <summary>Finds a lineage's site among those that have never responded, by the hash of its name.</summary>
+    private string? NameOfNewLink(ulong lineage) =>
+        Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
+
+    /// <summary>
+    /// Whether some link has reached what a session has seen at one site. If a table is given, that link must also
+    /// follow it.
+    /// </summary>
+    private bool HasArrived(in SitePosition seen, Table? table)
+    {
+        foreach (var link in _links)
+        {
+            foreach (var position in link.Positions)
+            {
+                if (position.Covers(seen) && (table is null || link.Follows(table)))
+                {
+                    return true;
+                }
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>What the row about another site says of the link to it.</summary>
+    private sealed class Link(SiteRow site)
+    {
+        private readonly HashSet<ulong> _copiedBases = [.. site.Copied.Select(static copy => copy.LocalBase)];
+
+        public SiteRow Site { get; } = site;
+
+        /// <summary>The position in that site's log, followed by the positions that it has relayed.</summary>
+        public SitePosition[] Positions { get; } =
+        [new(site.Lineage, site.Id, site.Position, site.Mark?.Time ?? 0), .. site.Relayed ?? []];
+
+        /// <summary>
+        /// Whether the link applies a table's changes, which it does once the initial copy is complete. <c>Base</c> and
+        /// <c>LocalBase</c> identify the table for as long as it stays shared.
+        /// </summary>
+        public bool Follows(Table table) => _copiedBases.Contains(table.Definition.Sharing.Base);
+    }
+}

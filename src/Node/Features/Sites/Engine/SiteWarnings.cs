@@ -1,0 +1,177 @@
+using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>A risk to the rows of shared tables, for operators.</summary>
+/// <param name="Kind">The risk as a code, for metrics.</param>
+/// <param name="Site">The site that causes it.</param>
+/// <param name="Text">The risk, and what to do.</param>
+internal sealed record SiteWarning(string Kind, string Site, string Text);
+
+/// <summary>
+/// Finds the risks to shared tables that only an operator can resolve or judge. Three last as long as their cause: a
+/// site runs an old version, the time of its log is ahead of its clock, or a copy of it runs. Two are past events: this
+/// site was rolled back, or another site had compacted changes before they arrived here, which is called a gap.
+/// </summary>
+/// <param name="local">This cluster.</param>
+/// <param name="linkOf">The state of the link to a site; null for none.</param>
+/// <param name="period">How long a warning about a past event lasts, unless an operator dismisses it.</param>
+/// <param name="log">Where a new risk is logged.</param>
+internal sealed partial class SiteWarnings(
+    LocalSite local,
+    Func<string, LinkState?> linkOf,
+    TimeSpan period,
+    ILogger log
+)
+{
+    private const string OldVersion = "old-version";
+    private const string HistoryAhead = "history-ahead";
+    private const string RolledBack = "set-back";
+    private const string Gap = "gap";
+    private const string Copy = "copy";
+
+    // The risks that the last LogNew found. One that ends and returns is logged again.
+    private HashSet<(string Kind, string Site)> _logged = [];
+
+    /// <summary>
+    /// The kinds of risks that another site can have. A rollback is reported only by the site that had it.
+    /// </summary>
+    public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap, Copy];
+
+    /// <summary>Whether a second cluster claims to be a site.</summary>
+    public Func<SiteRow, bool> HasCopy { get; init; } = static _ => false;
+
+    public List<SiteWarning> Find(IRowReader rows)
+    {
+        var (self, others) = SiteRow.ReadAll(rows);
+        var found = new List<SiteWarning>();
+        // A cluster that has no site name, or knows no other site, shares nothing.
+        if (self is null || others.IsEmpty)
+        {
+            return found;
+        }
+
+        // Writes are stranded if a merge could delete them, because this site has meanwhile run on an older copy of its
+        // disks. That sets SetBackTime too, but needs other advice than a plain rollback: save the rows before running
+        // 'raftctl site name'. The warning lasts until the operator runs that command.
+        if (self.HasStrandedWrites)
+        {
+            found.Add(new SiteWarning(RolledBack, self.Name, ShareAdvice.OfSuspended(self)));
+        }
+        else if (FormatIfRecent(self.SetBackTime) is { } noticed)
+        {
+            found.Add(OfRollback(self.Name, noticed));
+        }
+
+        foreach (var site in others)
+        {
+            // GapTime is when the link last found a gap while shared rows had TTLs. Without TTLs a gap is harmless,
+            // because copying the tables again brings every row.
+            if (FormatIfRecent(site.GapTime) is { } time)
+            {
+                found.Add(OfGap(self.Name, site.Name, time));
+            }
+
+            if (HasCopy(site))
+            {
+                found.Add(new SiteWarning(Copy, site.Name, SiteClaims.Explain(site)));
+            }
+        }
+
+        // Versions and clocks matter only where rows are replicated. So check the sites from which a table was copied,
+        // and this site itself if there is any.
+        var copiedFrom = others.Where(static site => !site.Copied.IsEmpty).ToList();
+        if (copiedFrom.Count > 0)
+        {
+            var localHistoryAhead = TimeSpan.FromMicroseconds(rows.Position.Time - local.Now);
+            found.AddRange(OfVersionAndClock(self.Name, self.Format, localHistoryAhead));
+        }
+
+        foreach (var site in copiedFrom)
+        {
+            found.AddRange(OfVersionAndClock(site.Name, site.Format, linkOf(site.Name)?.HistoryAhead ?? TimeSpan.Zero));
+        }
+
+        return found;
+    }
+
+    /// <summary>Logs the risks that have appeared since the last call.</summary>
+    public void LogNew()
+    {
+        using var rows = local.Store.Read();
+        var found = Find(rows);
+        foreach (var warning in found.Where(one => !_logged.Contains((one.Kind, one.Site))))
+        {
+            LogWarning(log, warning.Text);
+        }
+
+        _logged = [.. found.Select(static one => (one.Kind, one.Site))];
+    }
+
+    /// <summary>The warnings about a site's version and clock.</summary>
+    /// <param name="pageFormat">The newest page format that it accepts. The third comes with state version 6.</param>
+    /// <param name="historyAhead">
+    /// How far the time of its log is ahead of its clock. The log's time never runs backwards, so it stays ahead after
+    /// a fast clock was corrected. Writes are stamped with it, and the later stamp wins a conflict.
+    /// </param>
+    private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte pageFormat, TimeSpan historyAhead)
+    {
+        if (!PageFeatures.Of(pageFormat).SafeRollbacks)
+        {
+            yield return new SiteWarning(
+                OldVersion,
+                site,
+                $"the site {site} is below state version 6, so deleted rows can return and writes can be lost if it is "
+                    + "rolled back, restored or shares a table again. Upgrade it, "
+                    + "and run 'raftctl upgrade finish' there"
+            );
+        }
+
+        if (historyAhead > IncomingChanges.MaxClockLead)
+        {
+            yield return new SiteWarning(
+                HistoryAhead,
+                site,
+                $"the history of the site {site} is {(long)historyAhead.TotalSeconds} s ahead of its clock, so for as "
+                    + "long its writes win all conflicts. 'raftctl conflict list' shows the versions that lost"
+            );
+        }
+    }
+
+    private static SiteWarning OfRollback(string self, string time) =>
+        new(
+            RolledBack,
+            self,
+            $"the site {self} was rolled back, and noticed that at {time}. "
+                + $"Its writes that had reached no other site are lost. "
+                + "If its processes were rolled back too, or it is below state version 6, "
+                + "its new writes may have replaced lost "
+                + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
+                + $"'raftctl site name {self}'"
+        );
+
+    private static SiteWarning OfGap(string self, string site, string time) =>
+        new(
+            Gap,
+            site,
+            $"the site {site} had dropped changes that were missing here at {time}. "
+                + $"If a row with a ttl was changed and "
+                + "expired there while this site kept it alive, that change is lost, "
+                + "and the row may be gone. To dismiss "
+                + $"this, run 'raftctl site name {self}'"
+        );
+
+    /// <summary>
+    /// Formats the time of an event, given in microseconds since 1970; null if there is none, or its warning period has
+    /// passed.
+    /// </summary>
+    private string? FormatIfRecent(long? time) =>
+        time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
+            ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
+            : null;
+
+    [LoggerMessage(2324, LogLevel.Warning, "{Warning}")]
+    private static partial void LogWarning(ILogger log, string warning);
+}

@@ -1,0 +1,224 @@
+using System.Text.Json.Serialization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Platform.Configuration;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>
+/// <c>GET /v1/sites</c>: lists the other sites (clusters that share tables with this one), and how far each has been
+/// replicated. The leader serves it. A link is the leader's task that pulls one site's changes. A comparison checks
+/// that site's rows against the local ones, and repairs what is missing. Comparisons are numbered by their round.
+/// </summary>
+internal static class SiteList
+{
+    /// <summary>Serves the request.</summary>
+    public static ValueTask RespondAsync(Call call) =>
+        call.Query.RejectUnknown() is { } problem ? call.RejectAsync(problem) : SiteListing.RunAsync(call);
+
+    /// <summary>Serves <c>POST /v1/sites/{name}/compare</c>.</summary>
+    public static ValueTask CompareAsync(Call call) =>
+        (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
+            ? call.RejectAsync(problem)
+            : SiteListing.CompareAsync(call, name);
+
+    public static ValueTask WriteResponseAsync(Call call, SitesListed listed)
+    {
+        var (revision, localSite, sites, unlinked, open, lost, warnings, unshared, failovers, unfit) = listed;
+        call.SetHeaders(StatusCodes.Status200OK, revision);
+        var body = new SitesBody(
+            localSite?.Name,
+            localSite is null ? null : SiteIds.Text(localSite.Lineage),
+            Product.Version,
+            open,
+            lost,
+            (long)call.Api.Options.SiteBacklog.TotalMilliseconds,
+            unlinked,
+            localSite?.Format ?? PageFormats.First,
+            [.. warnings.Select(static warning => warning.Text)],
+            [.. unshared.Select(static table => ToBody(table.Name, table.Definition.SharingEnd!))],
+            [.. failovers.Select(ToBody)],
+            unfit,
+            [.. sites.Select(site => ToBody(site, call.Api.Time))]
+        );
+        return call.EndJsonAsync(body, SiteResponseJson.Default.SitesBody);
+    }
+
+    private static SiteFailoverBody ToBody(FailoverStatus status)
+    {
+        var (site, to, turn, phase, isForced) = status.Failover;
+        return new(
+            site,
+            to,
+            phase.ToString().ToLowerInvariant(),
+            isForced,
+            UnixTime.FromMicroseconds(turn),
+            status.Waits
+        );
+    }
+
+    private static UnsharedTableBody ToBody(string table, SharingEnd end) =>
+        new(table, UnixTime.FromMicroseconds(end.Time), end.IsImplied);
+
+    private static SiteBody ToBody(SiteStatus site, TimeProvider time)
+    {
+        // row is what this cluster stores about the site, with an Id of 0 until the first contact. link is the leader's
+        // live state of its link.
+        var (row, link, backlog, tables, rejected) = site;
+        return new(
+            row.Name,
+            [.. row.Urls.Select(static url => Addresses.Format(url))],
+            tables,
+            rejected,
+            Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
+            Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
+            HeardMsAgo: link.LastResponseAt is { } respondedAt
+                ? (long)time.GetElapsedTime(respondedAt).TotalMilliseconds
+                : null,
+            ClockOffsetMs: (long?)link.ClockOffset?.TotalMilliseconds,
+            link.Version,
+            row.Format,
+            link.Behind,
+            (long)link.Lag(time).TotalMilliseconds,
+            backlog.Revisions,
+            (long)backlog.Age.TotalMilliseconds,
+            link.Copying,
+            Waits: link.Fault?.Message,
+            Reason: link.Fault is null ? null : LinkException.NameOf(link.Fault.Reason),
+            Comparison: new SiteComparisonBody(
+                row.Round,
+                link.RemoteRound,
+                Differing: CountDifferingRows(row, link),
+                IsMutual: PageFeatures.Of(row.Format).Comparisons,
+                Here: ToBody(row.Compared),
+                There: ToBody(link.RemoteComparison)
+            )
+        );
+    }
+
+    /// <summary>
+    /// The rows that comparisons have found to differ at either site. A comparison counts the rows that it has repaired
+    /// (<c>Repaired</c>), and those that still differ (<c>Left</c>). Repaired rows count here until it ends.
+    /// </summary>
+    private static long CountDifferingRows(SiteRow row, LinkState link)
+    {
+        var running = link.Comparing;
+        var lastFinished = row.Compared;
+
+        // The running comparison may find the same unrepaired rows as the last one, so the two are not added up.
+        var unrepairedHere = Math.Max(running?.Left ?? 0, lastFinished?.Left ?? 0);
+        var differingHere = (running?.Repaired ?? 0) + unrepairedHere;
+        var differingThere = link.RemoteComparison?.Left ?? 0;
+        return differingHere + differingThere;
+    }
+
+    /// <summary>Null if no comparison has ended. Round 0 is only the result of the initial copy.</summary>
+    private static ComparedRowsBody? ToBody(ComparedRows? found) =>
+        found is { Round: > 0 }
+            ? new ComparedRowsBody(
+                found.Round,
+                found.Rows,
+                found.Repaired,
+                found.Left,
+                found.Skipped?.Count ?? 0,
+                [.. (found.Skipped?.First ?? []).Select(static one => new SkippedTableBody(one.Table, one.Why))]
+            )
+            : null;
+}
+
+[Described(Name = "Sites")]
+internal sealed record SitesBody(
+    [Described("This cluster's name among them; null before it has one.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Name,
+    [Described("The first id of this site, which a restore keeps.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Lineage,
+    [Described("The version of the leader's program.")] string Version,
+    [Described("Rows of shared tables that have several versions.")] long Conflicts,
+    [Described("Versions that lost, and are kept to be read.")] long Lost,
+    [Described("For how long history is retained for a site that is away.")] long BacklogLimitMs,
+    [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
+    [Described("The newest format of changes that this site takes: 3 from state version 6 on.")] int Format,
+    [Described("Risks for shared rows that stop no link, each with what to do.")] IReadOnlyList<string> Warnings,
+    [Described("The tables whose sharing has ended in the last 24 hours.")] UnsharedTableBody[] Unshared,
+    [Described("The failovers between sites that have not ended.")] SiteFailoverBody[] Failovers,
+    [Described("Why the check 'sites' of /readyz fails; null if it passes.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Unfit,
+    SiteBody[] Items
+);
+
+internal sealed record SiteFailoverBody(
+    [Described("The site that is or becomes a standby.")] string Site,
+    [Described("The site that takes over.")] string To,
+    [Described("How far it is. A failover rests in standby until its failback.", Words = typeof(FailoverPhase))]
+        string Phase,
+    bool Forced,
+    [Described("When it was requested.")] DateTimeOffset At,
+    [Described("Why the phase does not advance; null if nothing holds it.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Waits
+);
+
+internal sealed record UnsharedTableBody(
+    string Table,
+    [Described("When the sharing ended at this site.")] DateTimeOffset At,
+    [Described("Whether a definition ended it by omitting sites, and none has stated them since.")] bool Implied
+);
+
+internal sealed record SiteBody(
+    string Name,
+    IReadOnlyList<string> Urls,
+    [Described("The tables that are shared with it.")] IReadOnlyList<string> Tables,
+    [Described("The tables among those that it knows of but does not share.")] IReadOnlyList<string> Refused,
+    [Described("The id of that cluster; null until the first contact.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Id,
+    [Described("Its first id; null until the first contact.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Lineage,
+    [Described("The time since the last contact; absent before that.")] long? HeardMsAgo,
+    [Described("How far its clock is ahead; absent until the first contact.")] long? ClockOffsetMs,
+    [Described("The version of its program; absent until the first contact.")] string? Version,
+    [Described("The newest format of changes that it takes; 1 until the first contact.")] int Format,
+    [Described("How many of its revisions are not here yet.")] long Behind,
+    [Described("For how long changes from it have been missing here.")] long LagMs,
+    [Described("How many revisions of this cluster it has not confirmed.")] long Backlog,
+    [Described("The age of the oldest of them.")] long BacklogMs,
+    [Described("The table that is being copied from it.")] [property: JsonIgnore(Condition = Never)] string? Copying,
+    [Described("Why the link is stalled; null while it works.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Waits,
+    [Described("Why the link is stalled, as a code.", Words = typeof(LinkReason))]
+    [property: JsonIgnore(Condition = Never)]
+        string? Reason,
+    SiteComparisonBody Comparison
+);
+
+internal sealed record SiteComparisonBody(
+    [Described("The number of the last comparison that has begun here; 0 for none.")] long Round,
+    [Described("The number of the last one that has begun at the other site.")] long RoundThere,
+    [Described("How many rows were found to differ, at either site, and are not known to be repaired.")] long Differing,
+    [Described("Whether the other site's version compares, too.")] bool IsMutual,
+    [Described("What this site lacked in its last comparison.")]
+    [property: JsonIgnore(Condition = Never)]
+        ComparedRowsBody? Here,
+    [Described("What the other site lacked in its last one.")]
+    [property: JsonIgnore(Condition = Never)]
+        ComparedRowsBody? There
+);
+
+internal sealed record ComparedRowsBody(
+    [Described("The number of that comparison.")] long Round,
+    [Described("How many rows and tombstones were compared.")] long Rows,
+    [Described("How many of them differed, and were repaired.")] long Repaired,
+    [Described("How many still differ.")] long Left,
+    [Described("How many tables that one site shares with the other were not compared.")] int Skipped,
+    [Described("The first ten of them.")] SkippedTableBody[] SkippedTables
+);
+
+internal sealed record SkippedTableBody(string Table, [Described("Why it was not compared.")] string Why);

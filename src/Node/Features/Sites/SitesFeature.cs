@@ -1,0 +1,51 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Http;
+using RaftCluster.Node.Operations.Metrics;
+
+namespace RaftCluster.Node.Features.Sites;
+
+/// <summary>Sites: clusters that share tables, and pull each other's changes.</summary>
+internal sealed class SitesFeature : IFeature
+{
+    private SiteService _sites = null!;
+
+    public IReadOnlyList<Route> Routes => SiteRoutes.All;
+
+    public IReadOnlyList<SeriesDefinition> Series => SiteSeries.All;
+
+    public void Register(HttpServices node, ILoggerFactory logging)
+    {
+        var local = new LocalSite(
+            node.Consensus,
+            node.Store,
+            node.Definitions,
+            node.Time,
+            (transaction, weight) => DiskSpaceChecks.RejectMerge(node, transaction, weight)
+        )
+        {
+            Transfers = node.Budgets.SiteTransfers,
+            IsKeptAlive = node.Leases.IsKeptAlive,
+            IsDiskLow = () => DiskSpaceChecks.IsLow(node),
+        };
+        _sites = new SiteService(local, node.Options, logging.CreateLogger("RaftCluster.Node.Sites"));
+        node.Add(_sites);
+        node.Sites = new SiteRules(node, _sites);
+        node.SharedRows = new SharedHandlers();
+        node.Leases.WaitForSiteId = _sites.WaitForIdentityAsync;
+        node.HistoryHolders.Add(new SiteHolds(node.Options.SiteBacklog));
+        var metrics = node.Diagnosis.Metrics;
+        metrics.Add(metrics.Define(Series), new SitesCollector(_sites, node.Store, node.Time));
+    }
+
+    public Route? FindRoute(Call call) => SiteRoutes.Find(call.Target.Path);
+
+    public Task? TryRespond(Call call, Result result) =>
+        result switch
+        {
+            SitePageRead read => SiteFeed.WriteResponseAsync(call, read).AsTask(),
+            SitesListed listed => SiteList.WriteResponseAsync(call, listed).AsTask(),
+            _ => null,
+        };
+
+    public ValueTask DisposeAsync() => _sites.DisposeAsync();
+}

@@ -1,0 +1,94 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>Rows on a lease that a client has made end at all sites, also when the lease's site is gone.</summary>
+public sealed class ClientLeaseTests
+{
+    private const string Patch = "Content-Type: application/merge-patch+json";
+
+    [Theory, Long]
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Rows_last_while_their_site_is_away_and_end_once_it_is_taken_out(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        await us.SetAsync("stays", "{}");
+        var lease = await GrantAsync(us, "1s");
+        await us.SetAsync($"k?lease={lease}", "{}");
+        await eu.SeesAsync("k", "{}");
+        await PartAsync(eu, us);
+
+        // This row outlives a term of the lease.
+        await eu.SetAsync("timer?ttl=2s", "{}");
+        await eu.SeesAsync("timer", null);
+        Assert.Equal(200, (await eu.GetAsync($"{Table}/rows/k")).Status);
+        await eu.WriteAsync("PUT", Table, """{"sites":[]}""");
+
+        await eu.SeesAsync("k", null);
+        Assert.Single(eu.RowsOf());
+        Assert.Empty(eu.RowsOf(SystemTables.Leases));
+    }
+
+    [Theory, Long]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public async Task Patch_that_crosses_the_end_of_the_lease_ends_too_and_a_put_stays(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        var lease = await GrantAsync(us, "1h");
+        await us.SetAsync($"patched?lease={lease}", "{}");
+        await us.SetAsync($"put?lease={lease}", "{}");
+        await eu.SeesAsync("put", "{}");
+        await CutAsync(eu, us);
+
+        await us.WriteAsync("DELETE", $"/v1/leases/{lease}");
+        await eu.WriteAsync("PATCH", $"{Table}/rows/patched", """{"n":1}""", Patch);
+        await eu.SetAsync("put", """{"n":1}""");
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("put", """{"n":1}""");
+        await eu.SeesAsync("patched", null);
+        await us.SeesAsync("patched", null);
+        Assert.All([eu, us], static site => Assert.Equal(0, Assert.Single(site.RowsOf()).Lease));
+    }
+
+    [Fact]
+    public async Task Older_site_hears_of_the_lease_only_after_its_upgrade()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        us.Consensus.StateVersion = 5;
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await eu.SetAsync($"k?lease={await GrantAsync(eu, "1h")}", "{}");
+        await us.SeesAsync("k", "{}");
+        Assert.True(SharedRecord.Read(Assert.Single(us.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
+        Assert.Equal(2, OwnOf(us).MergeRulesVersion);
+
+        us.Consensus.StateVersion = 6;
+
+        await us.WhenRowsAsync("the row has a lease", () => Assert.Single(us.RowsOf()).Lease != 0);
+    }
+
+    /// <summary>Makes a lease that does not run out, however slow the machine is.</summary>
+    private static async Task<long> GrantAsync(TestNode site, string ttl)
+    {
+        while (true)
+        {
+            var granted = await site.SendAsync("POST", "/v1/leases", $$"""{"ttl":"{{ttl}}"}""");
+            var id = granted.Json.GetProperty("id").GetInt64();
+            if (await site.Leases.HoldAsync(id, TestContext.Current.CancellationToken) is not null)
+            {
+                return id;
+            }
+        }
+    }
+}

@@ -1,0 +1,284 @@
+using System.Text;
+using CsCheck;
+using RaftCluster.StateMachine;
+using static RaftCluster.Tests.Node.Features.Sites.ModelSite;
+using static RaftCluster.Tests.StateMachine.Entries;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>
+/// Three sites patch, renew and end two rows of one lease, and hear each other late. All sites must come to the same
+/// deadlines. A row that nobody removes must last until a full term after its last keep-alive.
+/// </summary>
+public sealed class KeepAliveModelTests
+{
+    private const long TtlMs = 10_000;
+    private const string WithB = """{"a":1,"b":2}""";
+    private const string WithC = """{"a":1,"c":3}""";
+
+    private long _now = 1_000_000_000;
+
+    /// <summary>Each rule, with and without removals, for the formats of the first two sites and the third.</summary>
+    public static MatrixTheoryData<string, bool, string> Cases { get; } =
+        new(["newest", "record", "merge"], [false, true], ["22", "33", "32", "55"]);
+
+    [Theory, Long]
+    [MemberData(nameof(Cases))]
+    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes, string formats)
+    {
+        using ModelSite one = Site(0, rule, formats[0]),
+            two = Site(1, rule, formats[0]);
+        using var three = Site(2, rule, formats[1]);
+        ModelSite[] sites = [one, two, three];
+        Meet(sites);
+        Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), removes), iter: 150, threads: 1);
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    [InlineData("merge", '5')]
+    public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule, char format = '3')
+    {
+        using ModelSite one = Site(0, rule, format),
+            two = Site(1, rule, format),
+            three = Site(2, rule, format);
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+
+        two.Do(new Operation.Patch("t", Bytes("k"), Bytes("""{"b":2}"""), MustExist: true));
+        _now += 500 * TtlMs;
+        one.Do(new Operation.RenewExpiry(one.Leased("k")!.Value.Lease));
+        _now += 600 * TtlMs;
+        EndDue([two, three], ["k"]);
+        Assert.Null(two.Leased("k"));
+        Meet(sites);
+
+        Assert.All(sites, static site => Assert.Equal("""{"a":1,"b":2}""", site.Leased("k")?.Value));
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    [InlineData("merge", '5')]
+    public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule, char format = '3')
+    {
+        using ModelSite one = Site(0, rule, format),
+            two = Site(1, rule, format),
+            three = Site(2, rule, format);
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        _now += 500 * TtlMs;
+        one.Do(new Operation.RenewExpiry(one.Leased("k")!.Value.Lease));
+        _now += 600 * TtlMs;
+        EndDue([two, three], ["k"]);
+
+        two.Hear(one);
+        if (two.Leased("k") is not null)
+        {
+            two.Do(Patch("""{"c":3}"""));
+        }
+
+        Meet(sites);
+
+        Assert.All(sites, static site => Assert.Contains("\"b\":2", site.Leased("k")?.Value, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("newest", true)]
+    [InlineData("merge", true)]
+    [InlineData("merge", false)]
+    public void Keep_alive_undoes_an_expiry_but_no_delete(string rule, bool isDeleted)
+    {
+        using ModelSite one = Site(0, rule, '5'),
+            two = Site(1, rule, '5'),
+            three = Site(2, rule, '5');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        if (isDeleted)
+        {
+            two.Set("k", null);
+        }
+
+        KeepAliveOnlyAt(one, sites);
+        Meet(sites);
+
+        Assert.All(sites, site => Assert.Equal(isDeleted ? null : """{"a":1}""", site.Leased("k")?.Value));
+    }
+
+    /// <summary>Each rule, whether the cut-off site's patch is the later one, and whether it hears first.</summary>
+    public static MatrixTheoryData<string, bool, bool> Outages { get; } =
+        new(["newest", "record"], [false, true], [false, true]);
+
+    [Theory]
+    [MemberData(nameof(Outages))]
+    public void Expired_patch_conflicts_with_one_that_was_kept_alive(string rule, bool isLater, bool hearsFirst)
+    {
+        using ModelSite one = Site(0, rule, '3'),
+            two = Site(1, rule, '3'),
+            three = Site(2, rule, '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        foreach (var site in (ModelSite[])(isLater ? [one, one, two] : [two, one, one]))
+        {
+            site.Do(Patch(site == two ? """{"b":2}""" : """{"c":3}"""));
+        }
+
+        KeepAliveOnlyAt(one, sites);
+        (hearsFirst ? two : one).Hear(hearsFirst ? one : two);
+        Meet(sites);
+
+        AssertAllHave(sites, rule, isLater ? [WithB, WithC] : [WithC, WithB]);
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("record")]
+    public void Patch_of_a_returned_row_does_not_replace_an_expired_one(string rule)
+    {
+        using ModelSite one = Site(0, rule, '3'),
+            two = Site(1, rule, '3'),
+            three = Site(2, rule, '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        one.Do(Patch("""{"c":0}"""));
+        KeepAliveOnlyAt(one, sites);
+
+        two.Hear(one);
+        two.Do(Patch("""{"c":3}"""));
+        Meet(sites);
+
+        AssertAllHave(sites, rule, [WithC, WithB]);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Keep_alive_brings_back_all_versions_that_others_have_ended(bool wasOpen)
+    {
+        using ModelSite one = Site(0, "record", '3'),
+            two = Site(1, "record", '3'),
+            three = Site(2, "record", '3');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        three.Do(Patch("""{"c":3}"""));
+        Meet(wasOpen ? sites : []);
+
+        KeepAliveOnlyAt(one, sites);
+        Meet([two, three]);
+        Meet(sites);
+
+        AssertAllHave(sites, "record", [WithC, WithB]);
+    }
+
+    /// <summary>All sites have these values, the newest first. With <c>newest</c> the others have lost.</summary>
+    private static void AssertAllHave(ModelSite[] sites, string rule, string[] values) =>
+        Assert.All(
+            sites,
+            site =>
+            {
+                var (open, lost) = (site.Row("k").Versions, site.Lost("k"));
+                Assert.Equal(values, open.Concat(lost).Select(static one => Encoding.UTF8.GetString(one.Content.Span)));
+                Assert.Equal(rule == "newest" ? 1 : values.Length, open.Length);
+            }
+        );
+
+    private void KeepAliveOnlyAt(ModelSite site, ModelSite[] sites)
+    {
+        _now += 500 * TtlMs;
+        site.Do(new Operation.RenewExpiry(site.Leased("k")!.Value.Lease));
+        _now += 600 * TtlMs;
+        EndDue(sites, ["k"]);
+        Assert.Same(site, Assert.Single(sites, static one => one.Leased("k") is not null));
+    }
+
+    private static Operation.Patch Patch(string json) => new("t", Bytes("k"), Bytes(json), MustExist: true);
+
+    private ModelSite Site(int number, string rule, char format) =>
+        new(number, rule, () => ++_now, (byte)(format - '0'));
+
+    private static Operation.Put Put(string key) =>
+        new("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", new LeaseChoice(0, TtlMs));
+
+    private void Run(ModelSite[] sites, Random random, bool removes)
+    {
+        string[] keys = [$"{_now}a", $"{_now}b"];
+        sites[0].Do([.. keys.Select(Put)]);
+        var renewed = _now;
+        for (var step = 0; step < 30; step++)
+        {
+            var (site, other, key) = (sites[random.Next(3)], sites[random.Next(3)], keys[random.Next(2)]);
+            switch (random.Next(removes ? 15 : 12), site.Leased(key))
+            {
+                case (< 2, not null):
+                    site.Do(new Operation.Patch("t", Bytes(key), Bytes($$"""{"n":{{step}}}"""), MustExist: true));
+                    break;
+                case (< 4, { } row):
+                    site.Do(new Operation.RenewExpiry(row.Lease));
+                    renewed = _now;
+                    break;
+                case (4 or 5, _):
+                    _now += random.Next(4_000_000);
+                    EndDue(sites, keys);
+                    break;
+                case (>= 6 and < 12, var before) when site != other:
+                    site.Hear(other);
+                    Assert.True(removes || site.Leased(key) is not { } now || now.Lease == (before ?? now).Lease);
+                    break;
+                case (12, not null):
+                    site.Set(key, null);
+                    break;
+                case (13, { } row):
+                    site.Do(new Operation.EndLeases([row.Lease], Term: 0));
+                    break;
+                case (14, _):
+                    site.Do(Put(key));
+                    break;
+            }
+        }
+
+        Meet(sites);
+        foreach (var key in keys)
+        {
+            var rows = sites.Select(site => site.Leased(key)).Select(static row => (row?.Value, row?.Expiry));
+            var (value, expiry) = Assert.Single(rows.Distinct());
+            if (!removes && renewed + (1000 * TtlMs) is var deadline && deadline > _now)
+            {
+                Assert.Contains("\"a\":1", value, StringComparison.Ordinal);
+                Assert.Equal((deadline, TtlMs), (expiry?.Deadline, expiry?.TtlMs));
+            }
+        }
+
+        _now += 1000 * TtlMs;
+        for (var round = 0; round < sites.Length; round++)
+        {
+            // An open version may take the row's place, and ends next.
+            EndDue(sites, keys);
+            Meet(sites);
+        }
+
+        Assert.All(sites, site => Assert.All(keys, key => Assert.Null(site.Leased(key))));
+    }
+
+    private void EndDue(ModelSite[] sites, string[] keys)
+    {
+        foreach (var (site, key) in sites.SelectMany(_ => keys, static (site, key) => (site, key)))
+        {
+            if (site.Leased(key) is { } row && row.Expiry.Deadline <= _now)
+            {
+                site.Do(new Operation.EndLeases([row.Lease], Term: 0));
+            }
+        }
+    }
+}

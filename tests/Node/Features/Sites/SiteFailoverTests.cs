@@ -1,0 +1,390 @@
+using RaftCluster.Cli;
+using RaftCluster.Tests.Cli;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>Sites fail over and back by <c>raftctl</c>, and a site that has lost a home grants nothing.</summary>
+public sealed class SiteFailoverTests
+{
+    private const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","eu/":"eu","us/":"us"}}""";
+    private const string Newest = """{"sites":["eu","us"]}""";
+    private const string Columns = """{"sites":["eu","us"],"columns":[{"name":"n","type":"number","nullable":true}]}""";
+    private const string Nullable = """{"type":"string","nullable":true}""";
+    private const string Fit = "/readyz?sites=true&exclude=store";
+
+    [Theory]
+    [InlineData(8)]
+    [InlineData(7)]
+    public async Task Failback_restores_the_homes_as_they_were(int versionOfEu)
+    {
+        await using var eu = await StartAsync("eu", options => options with { StateVersion = versionOfEu });
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await us.SetAsync("us%2Fa", "{}");
+        await eu.SetAsync("a", "{}");
+        var before = await HomesAsync(eu);
+
+        var plan = await RunAsync(us, "site failover eu");
+        Assert.Contains("homes: t, t/eu/\n", plan, StringComparison.Ordinal);
+        Assert.Equal(versionOfEu < 8, plan.Contains("can't be a standby", StringComparison.Ordinal));
+        Assert.Equal(before, await HomesAsync(us));
+        await RunAsync(us, "site failover eu --yes");
+        await RunAsync(us, "site failover eu --yes");
+        await us.WriteAsync("PUT", Table, Homes);
+        await RunAsync(us, "table home t eu", ExitCodes.Rejected);
+
+        Assert.Equal(
+            (412, 201, 503),
+            (await ClaimAsync(us, "a"), await ClaimAsync(us, "b"), await ClaimAsync(eu, "c"))
+        );
+        await eu.SetAsync("forwarded", "{}");
+        await RunAsync(us, "site failback eu --yes");
+        await RunAsync(us, "site failback eu --yes");
+        await eu.HasHomeAsync("eu");
+        Assert.Equal((before, before), (await HomesAsync(eu), await HomesAsync(us)));
+        Assert.Equal((412, 201), (await ClaimAsync(eu, "b"), await ClaimAsync(eu, "c")));
+        Assert.Equal(versionOfEu, eu.Consensus.StateVersion);
+    }
+
+    [Fact]
+    public async Task Standby_rejects_shared_writes_only_until_its_failback()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Columns, eu, us);
+        await eu.SetAsync("old", "{}");
+        const string Upload =
+            """{"device":"d","number":1,"writes":[{"id":"a","rows":[{"table":"t","key":"u","value":{"n":1}}]}]}""";
+        (string Verb, string Target, string? Body)[] writes =
+        [
+            ("PUT", $"{Table}/rows/a?idempotency-key=k", "{}"),
+            ("DELETE", $"{Table}/rows?prefix=old", null),
+            (
+                "POST",
+                "/v1/txn",
+                """{"then":[{"op":"put","table":"t","key":"b","value":{}},{"op":"delete","key":"x"}]}"""
+            ),
+            ("POST", "/v1/uploads", Upload),
+        ];
+
+        await RunAsync(us, "site failover eu --yes");
+
+        foreach (var (verb, target, body) in writes)
+        {
+            var rejected = await eu.SendAsync(verb, target, body);
+            Assert.Equal(
+                (503, "not-home", true),
+                (rejected.Status, rejected.Code, rejected.Json.GetProperty("retryable").GetBoolean())
+            );
+            Assert.Contains("at the site us", rejected.Text, StringComparison.Ordinal);
+        }
+
+        await eu.WriteAsync("PUT", "/v1/kv/local", "1");
+        await eu.WriteAsync("GET", "/readyz?exclude=store");
+        Assert.Equal((503, 200), ((await eu.GetAsync(Fit)).Status, (await us.GetAsync(Fit)).Status));
+        Assert.Contains(
+            "raftcluster_site_standby{site=\"eu\"} 1",
+            (await us.GetAsync("/metrics")).Text,
+            StringComparison.Ordinal
+        );
+        Assert.Equal(409, (await eu.SendAsync("PUT", $"{Table}/columns/c", Nullable)).Status);
+        await us.WriteAsync("PUT", $"{Table}/columns/c", Nullable);
+        await RunAsync(eu, "site failover us --yes", ExitCodes.Rejected);
+
+        await RunAsync(eu, "site failback eu --yes");
+
+        foreach (var (verb, target, body) in writes)
+        {
+            await eu.WriteAsync(verb, target, body);
+        }
+
+        Assert.Equal(3, eu.RowsOf().Count);
+        Assert.Equal(409, (await us.SendAsync("PUT", $"{Table}/columns/d", Nullable)).Status);
+        await eu.WriteAsync("PUT", $"{Table}/columns/d", Nullable);
+    }
+
+    [Theory]
+    [InlineData("site failover eu --force --yes", null)]
+    [InlineData("table home t us --force", null)]
+    [InlineData("table home t a=us --force", null)]
+    [InlineData("table home t us --force", "table home t eu")]
+    public async Task Former_home_grants_nothing_from_the_first_head_on(string takes, string? gives)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await us.SetAsync("us%2Fa", "{}");
+        await SeparateAsync(eu, us);
+        await RunAsync(us, takes);
+        Assert.Equal(201, await ClaimAsync(us, "a"));
+        await (gives is null ? Task.CompletedTask : RunAsync(us, gives));
+
+        await using var proxy = new HeadOnlyProxy(us);
+        await eu.WriteAsync("PUT", "/v1/sites/us", proxy.Urls);
+        await SaysAsync(eu, us, "the connection broke");
+
+        Assert.Equal((404, 503), ((await eu.GetAsync($"{Table}/rows/a")).Status, await ClaimAsync(eu, "a")));
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => await HomesAsync(eu) == await HomesAsync(us));
+    }
+
+    [Fact]
+    public async Task Failback_lists_the_keys_that_a_cut_off_site_granted_too()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await SeparateAsync(eu, us);
+        Assert.Equal(409, (await us.SendAsync("POST", "/v1/sites/eu/failover")).Status);
+        await RunAsync(us, "site failover eu --force --yes");
+        Assert.Equal(
+            (201, 201, 201),
+            (await ClaimAsync(eu, "twice"), await ClaimAsync(us, "twice"), await ClaimAsync(eu, "unsent"))
+        );
+
+        await LinkAsync(eu, us);
+
+        Assert.Contains(
+            "t, granted or written twice: twice;",
+            await RunAsync(us, "site failback eu --yes"),
+            StringComparison.Ordinal
+        );
+        Assert.Equal((2, "eu"), (us.RowsOf().Count, await eu.HomeAsync()));
+    }
+
+    [Fact]
+    public async Task Definition_of_the_active_site_wins_after_a_forced_failover()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Columns, eu, us);
+        await SeparateAsync(eu, us);
+        await RunAsync(us, "site failover eu --force --yes");
+        await eu.WriteAsync("PUT", $"{Table}/columns/unsent", Nullable);
+        await us.WriteAsync("PUT", $"{Table}/columns/c", Nullable);
+        await us.SetAsync("a", """{"c":"x"}""");
+
+        await LinkAsync(eu, us);
+
+        await eu.SeesAsync("a", """{"n":null,"c":"x"}""");
+    }
+
+    [Fact]
+    public async Task Later_of_two_sites_that_force_each_other_serves()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await SeparateAsync(eu, us);
+        await RunAsync(us, "site failover eu --force --yes");
+        await RunAsync(eu, "site failover us --force --yes");
+
+        await LinkAsync(eu, us);
+
+        await UntilAsync(async () =>
+            await HomesAsync(us) == """{"":"eu","eu/":"eu","us/":"eu"}""" && await ClaimAsync(eu, "a") == 201
+        );
+        Assert.Equal((200, 503), ((await eu.GetAsync(Fit)).Status, (await us.GetAsync(Fit)).Status));
+    }
+
+    [Fact]
+    public async Task Third_site_brings_the_last_writes_and_the_news()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
+        await SeparateAsync(eu, us);
+        await ap.SetAsync("a", "{}");
+
+        await RunAsync(us, "site failover eu --force --yes");
+
+        Assert.Equal(412, await ClaimAsync(us, "a"));
+        await eu.HasHomeAsync("us");
+        Assert.Contains("is a standby", (await eu.GetAsync(Fit)).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task New_homes_of_a_standby_that_is_away_wait_for_its_failback()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await RunAsync(us, "site failover eu --yes");
+        await SeparateAsync(eu, us);
+
+        await us.WriteAsync("PUT", Table, Homes.Replace("\"us/\"", "\"de\":\"eu\",\"us/\"", StringComparison.Ordinal));
+        await us.WriteAsync("PUT", "/v1/tables/new", Homes);
+
+        await UntilAsync(async () => await ClaimAsync(us, "de1") == 201);
+        await UntilAsync(async () => (await us.SendAsync("PUT", "/v1/tables/new/rows/a", "{}")).Status == 201);
+        await LinkAsync(eu, us);
+        await RunAsync(us, "site failback eu --no-check --yes");
+        Assert.Equal((412, 201), (await ClaimAsync(eu, "de1"), await ClaimAsync(eu, "de2")));
+        await eu.WriteAsync("PUT", "/v1/tables/new/rows/a", "{}", "Raft-Site: here", "If-Match: *");
+    }
+
+    [Fact]
+    public async Task Homes_return_also_from_a_site_whose_failover_was_replaced()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
+        await RunAsync(us, "site failover eu --yes");
+        await ap.HasHomeAsync("us");
+
+        var plan = await RunAsync(ap, "site failover eu --force --yes");
+        await RunAsync(ap, "site failback eu --yes");
+
+        Assert.Contains("replaces the failover to us", plan, StringComparison.Ordinal);
+        await eu.HasHomeAsync("eu");
+    }
+
+    [Fact]
+    public async Task Site_is_unfit_while_it_lacks_an_old_write_of_a_reachable_one()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Newest, eu, us);
+        await SeparateAsync(eu, us);
+        await UntilAsync(async () => (await eu.GetAsync(Fit)).Status == 200);
+        await us.SetAsync("a", "{}");
+        us.Consensus.EntryTime = static () => NextTime() + (40 * TimeSpan.MicrosecondsPerSecond);
+        await us.SetAsync("b", "{}");
+
+        await using var proxy = new HeadOnlyProxy(us);
+        await eu.WriteAsync("PUT", "/v1/sites/us", proxy.Urls);
+        await SaysAsync(eu, us, "the connection broke");
+
+        await UntilAsync(async () => (await eu.GetAsync(Fit)).Text.Contains("s behind us", StringComparison.Ordinal));
+        Assert.InRange((await eu.LinkStateAsync()).GetProperty("lagMs").GetInt64(), 40_000, long.MaxValue);
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => (await eu.GetAsync(Fit)).Status == 200);
+        await eu.SeesAsync("b", "{}");
+    }
+
+    [Fact]
+    public async Task Check_copies_what_it_can_and_a_failover_needs_it()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Columns, eu, us);
+        Assert.Contains("the index by-n", await RunAsync(eu, "index create t by-n n"), StringComparison.Ordinal);
+        await eu.WriteAsync("PUT", "/v1/subscriptions/mail", """{"table":"t","on":["insert"]}""");
+        await eu.WriteAsync("PUT", "/v1/subscriptions/all", """{"origin":"any"}""");
+        await eu.WriteAsync("PUT", "/v1/tables/local", "{}");
+        await eu.WriteAsync("PUT", "/v1/tokens/app", """{"role":"write","on":["t"],"ttl":"1d"}""");
+        await eu.WriteAsync("PUT", "/v1/tokens/ops", """{"role":"admin"}""");
+        await us.WriteAsync("PUT", "/v1/tokens/ops", """{"role":"admin"}""");
+
+        await RunAsync(us, "site failover eu --yes", ExitCodes.ReplicasDiffer);
+        await RunAsync(us, "site failover eu --create");
+        var lines = (await RunAsync(us, "site check eu --create", ExitCodes.ReplicasDiffer)).Split('\n');
+
+        Assert.Equal(
+            [
+                "created  table/local",
+                "created  index/t/by-n",
+                "created  token/app",
+                "differs  token/ops",
+                "note     subscription/all",
+                "created  subscription/mail",
+            ],
+            lines[..6].Select(static line => line.Split(':')[0])
+        );
+        await RunAsync(us, "site check eu --ignore token/ops");
+        await RunAsync(us, "site failover eu --yes");
+        await us.SetAsync("a", """{"n":1}""");
+        await us.WriteAsync("GET", $"{Table}/rows?index=by-n");
+        Assert.Single(
+            (await us.SendAsync("POST", "/v1/subscriptions/mail/take?wait=60s"))
+                .Json.GetProperty("events")
+                .EnumerateArray()
+        );
+    }
+
+    [Theory]
+    [InlineData("home", "site remove eu --lost", "", "home")]
+    [InlineData("prompt", "site remove eu --lost", "", "prompt")]
+    [InlineData("merge", "site remove eu --lost", "", "merge")]
+    [InlineData("record", "site remove eu --lost", " --conflicts newest", "newest")]
+    [InlineData("record", "table unshare t --force", "", "newest")]
+    public async Task Table_keeps_its_rule_for_the_successor_of_a_lost_site(
+        string rule,
+        string ends,
+        string options,
+        string expected
+    )
+    {
+        await using var us = await StartAsync("us");
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(us));
+        await RunAsync(us, $"table share t --with eu --conflicts {rule}");
+        await RunAsync(us, ends);
+        await us.WriteAsync("PUT", Table, "{}");
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(us));
+
+        await RunAsync(us, $"table share t --with eu{options}");
+
+        Assert.Equal(expected, (await us.GetAsync(Table)).Json.GetProperty("conflicts").GetString());
+        await us.SetAsync("a", "{}");
+    }
+
+    [Fact]
+    public async Task Empty_cluster_replaces_a_lost_site_by_a_failback()
+    {
+        await using var us = await StartAsync("us");
+        await using (var lost = await StartAsync("eu"))
+        {
+            await ShareAsync(Homes, lost, us);
+            await us.SetAsync("old", "{}");
+            await us.WriteAsync("PUT", "/v1/subscriptions/mail", """{"table":"t"}""");
+        }
+
+        await RunAsync(us, "site failover eu --force --yes");
+        await us.SetAsync("a", "{}");
+        await using var eu = await StartAsync("eu");
+        await RunAsync(us, "site remove eu");
+        await LinkAsync(eu, us);
+
+        await RunAsync(us, "site failback eu --create --yes");
+
+        Assert.Equal((412, 201), (await ClaimAsync(eu, "a"), await ClaimAsync(eu, "b")));
+        var events = (await eu.SendAsync("POST", "/v1/subscriptions/mail/take?wait=60s")).Json.GetProperty("events");
+        Assert.Equal("b", Assert.Single(events.EnumerateArray()).GetProperty("key").GetString());
+    }
+
+    /// <summary>Cuts two sites, and waits until a request of each link has failed.</summary>
+    private static async Task SeparateAsync(TestNode one, TestNode other)
+    {
+        await CutAsync(one, other);
+        await SaysAsync(one, other, "rejects the request");
+        await SaysAsync(other, one, "rejects the request");
+    }
+
+    private static async Task<string> HomesAsync(TestNode site) =>
+        (await site.GetAsync(Table)).Json.GetProperty("home").GetRawText();
+
+    private static async Task<int> ClaimAsync(TestNode site, string key) =>
+        (
+            await site.SendAsync(
+                "PUT",
+                $"{Table}/rows/{key}",
+                $$"""{"by":"{{OwnOf(site).Name}}"}""",
+                "If-None-Match: *",
+                "Raft-Site: here",
+                "Raft-Wait: 60s"
+            )
+        ).Status;
+
+    /// <returns>All that the command has printed.</returns>
+    private static async Task<string> RunAsync(TestNode site, string command, int expected = ExitCodes.Ok)
+    {
+        var prompt = new Prompt { Endpoints = site.Self.Url.ToString(), Clock = TimeProvider.System };
+        var code = await prompt.RunAsync([.. command.Split(' '), "--timeout", "60s"]);
+        Assert.True(code == expected, $"{command}: exit code {code}\n{prompt.Out}{prompt.Error}");
+        return prompt.Out + prompt.Error;
+    }
+}

@@ -1,0 +1,185 @@
+using RaftCluster.Node.Features.Sites;
+using RaftCluster.Node.Operations.Retention;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>The operator is told of each risk for shared rows that stops no link.</summary>
+public sealed class SiteWarningTests
+{
+    [Fact]
+    public async Task Both_sites_warn_until_the_older_one_is_upgraded()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        us.Consensus.StateVersion = 5;
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await WarnsAsync(us, "the site us is below state version 6");
+        await WarnsAsync(eu, "the site us is below state version 6");
+
+        us.Consensus.StateVersion = 6;
+
+        await UntilAsync(async () => (await eu.WarningsAsync()).Length + (await us.WarningsAsync()).Length == 0);
+    }
+
+    [Fact]
+    public async Task Warning_is_logged_once()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 5 });
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        var log = new LogLines();
+        var local = new LocalSite(eu.Consensus, eu.Store, new(), eu.Time, static (_, _) => null);
+        var warnings = new SiteWarnings(local, static _ => null, TimeSpan.FromDays(7), log);
+
+        warnings.LogNew();
+        warnings.LogNew();
+
+        Assert.Contains("the site us is below state version 6", Assert.Single(log.Lines), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Writes_of_a_history_that_is_ahead_arrive_and_can_be_replaced(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
+        var right = us.Consensus.EntryTime;
+        us.Consensus.EntryTime = () => right() + (long)TimeSpan.FromDays(365).TotalMicroseconds;
+        await us.SetAsync("k", """{"n":1}""");
+        us.Consensus.EntryTime = right;
+
+        await eu.SeesAsync("k", """{"n":1}""");
+        await eu.SetAsync("k", """{"n":2}""");
+        await us.SeesAsync("k", """{"n":2}""");
+        await us.SetAsync("short?ttl=1h", "{}");
+        await MeetAsync(eu, us);
+
+        Assert.InRange(eu.Leases.Peek(eu.RowsOf()[1].Lease)!.Value, TimeSpan.FromMinutes(30), TimeSpan.FromHours(1));
+        Assert.Empty(await eu.ConflictsAsync());
+        await WarnsAsync(eu, "the history of the site us is");
+        await WarnsAsync(us, "the history of the site us is");
+    }
+
+    [Fact]
+    public async Task Future_write_waits_while_it_would_stop_a_third_site()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap", static options => options with { StateVersion = 5 });
+        await ShareAsync("""{"sites":["eu","us","ap"]}""", eu, us, ap);
+        var right = us.Consensus.EntryTime;
+        us.Consensus.EntryTime = () => right() + (long)TimeSpan.FromDays(365).TotalMicroseconds;
+
+        await us.SetAsync("k", "{}");
+
+        await SaysAsync(eu, us, "when all sites have state version 6");
+        Assert.Empty(eu.RowsOf());
+    }
+
+    [Theory, Long]
+    [InlineData("?ttl=1h", 1)]
+    [InlineData("", 0)]
+    public async Task Gap_in_the_other_sites_history_warns_if_rows_have_deadlines(string query, int count)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await eu.SetAsync($"k{query}", "{}");
+        await MeetAsync(eu, us);
+        await PartAsync(eu, us);
+        await us.SetAsync("late", "{}");
+        await us.SetAsync("later", "{}");
+        await us.Consensus.ProposeAsync(
+            EntryCodec.EncodeTransaction(Compaction.Of(us.Store.Applied.Revision)),
+            default,
+            TestContext.Current.CancellationToken
+        );
+
+        await LinkAsync(eu, us);
+        await eu.SeesAsync("late", "{}");
+
+        var warnings = await eu.WarningsAsync();
+        Assert.Equal(count, warnings.Count(static one => one.Contains("us had dropped", StringComparison.Ordinal)));
+        await eu.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        Assert.Empty(await eu.WarningsAsync());
+    }
+
+    [Fact]
+    public async Task Definition_warns_when_it_hides_values_and_when_they_return()
+    {
+        const string Without = """{"columns":[{"name":"a","type":"number"}]}""";
+        const string With = """{"columns":[{"name":"a","type":"number"},{"name":"n","type":"number","default":0}]}""";
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, With);
+        await node.SetAsync("k", """{"a":1,"n":7}""");
+
+        var dropped = await node.SendAsync("PUT", Table, Without);
+        var added = await node.SendAsync("PUT", Table, With);
+
+        Assert.Contains("the rows keep their values of n,", dropped.Text, StringComparison.Ordinal);
+        Assert.Contains("rows still have values of n from before", added.Text, StringComparison.Ordinal);
+        Assert.Collection(
+            node.Logged.Lines,
+            line => Assert.Contains("was defined: the rows keep their values of n,", line, StringComparison.Ordinal),
+            line => Assert.Contains("was defined: rows still have values of n", line, StringComparison.Ordinal)
+        );
+    }
+
+    [Theory]
+    [InlineData("""{"name":"a","type":"any"}""", "narrows a,")]
+    [InlineData("""{"name":"a","type":"string","nullable":true}""", "narrows a,")]
+    [InlineData("""{"name":"a","type":"any","nullable":true},{"name":"b","type":"any"}""", "narrows b,")]
+    [InlineData("""{"name":"b","type":"any","nullable":true}""", "no longer has a,")]
+    public async Task Definition_warns_once_when_it_rejects_rows_that_fitted(string columns, string warning)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"a","type":"any","nullable":true}]}""");
+
+        var changed = await node.SendAsync("PUT", Table, $$"""{"columns":[{{columns}}]}""");
+        var repeated = await node.SendAsync("PUT", Table, $$"""{"columns":[{{columns}}]}""");
+
+        var only = Assert.Single(changed.Json.GetProperty("warnings").EnumerateArray());
+        Assert.Contains(warning, only.GetString(), StringComparison.Ordinal);
+        Assert.False(repeated.Json.TryGetProperty("warnings", out _));
+    }
+
+    [Fact]
+    public async Task Table_that_is_placed_on_as_many_as_vote_is_logged()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfPlacement;
+
+        await node.WriteAsync("PUT", "/v1/tables/meant", """{"key":"given","leaderless":{"n":1,"partitions":16}}""");
+        await node.WriteAsync("PUT", "/v1/tables/unsure", """{"key":"given","leaderless":{"n":1}}""");
+
+        Assert.StartsWith(
+            "the table unsure was defined: n is the number of voters, and the table is placed",
+            Assert.Single(node.Logged.Lines),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task Removal_of_a_site_warns_of_its_unfinished_events()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{TestNode.Members(1)[0].Url}}"]}""");
+
+        await node.WriteAsync("DELETE", "/v1/sites/us");
+
+        Assert.Contains(
+            node.Logged.Lines,
+            line => line.StartsWith("the site us was removed", StringComparison.Ordinal)
+        );
+    }
+
+    private static Task WarnsAsync(TestNode site, string start) =>
+        UntilAsync(async () =>
+            await site.WarningsAsync() is [var only] && only.StartsWith(start, StringComparison.Ordinal)
+        );
+}
