@@ -88,9 +88,6 @@ internal class NodeServices
     /// <summary>The node's measurements of itself.</summary>
     public required NodeDiagnosis Diagnosis { get; init; }
 
-    /// <summary>Queries all members for their views of the cluster.</summary>
-    public MemberSurvey Survey { get; } = new();
-
     /// <summary>Gives reads the remaining time of their rows' leases.</summary>
     public LeaseTimes LeaseTimes { get; } = new();
 
@@ -103,9 +100,6 @@ internal class NodeServices
     public WriteThrottle WriteThrottle { get; } = new();
 
     public RowLengthSampler RowLengths { get; } = new();
-
-    /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
-    public FairQueue<string> ScrapeQueue { get; } = new(capacity: 1);
 
     /// <summary>Decides what a token that is limited to some rows may do with a lease.</summary>
     public LeaseScopes LeaseScopes { get; } = new();

@@ -11,9 +11,9 @@ namespace RaftCluster.Node.Api;
 internal readonly record struct Decision(Proposal? Proposal, Problem? Rejection);
 
 /// <summary>
-/// Proposes a write on the leader. It prepares the transaction from the local rows, takes it through
-/// <see cref="WriteAdmission"/>, and prepares it again if a table's definition changed meanwhile. Before it rejects a
-/// write because of the local rows, it makes sure that they are up to date.
+/// The one way of a request's write into the log. On the leader, it prepares the transaction from the local rows, takes
+/// it through <see cref="WriteAdmission"/>, and prepares it again if a table's definition changed meanwhile. Before it
+/// rejects a write because of the local rows, it makes sure that they are up to date.
 /// </summary>
 internal static class Proposals
 {
@@ -52,12 +52,8 @@ internal static class Proposals
                 }
             }
 
-            // 1. Prepare the transaction. To examine a removal of many rows is a long scan, so it queues with the long
-            // reads. A deferred one can't wait there, because the items of a batch must keep their order.
-            var examined =
-                change.RemovesMany && !deferred
-                    ? await ExamineRemovalAsync(request, change, deadline)
-                    : Examine(request, change, deferred);
+            // 1. Prepare the transaction.
+            var examined = await ExamineAsync(request, change, deadline, deferred);
             if (examined.Plan.Rejection is { } rejection)
             {
                 // The rejection may come from stale rows. Catch up once, and prepare again.
@@ -182,14 +178,28 @@ internal static class Proposals
             : new Decision(new Proposal.NotLeader(), Rejection: null);
     }
 
-    /// <summary>Examines a write that may scan many rows, for which it queues with the long reads.</summary>
+    /// <summary>Prepares the transaction, and checks it against the memory limits, which any node can do.</summary>
+    /// <remarks>
+    /// To examine a removal of many rows is a long scan, so it queues with the long reads. A deferred one can't wait
+    /// there, because the items of a batch must keep their order.
+    /// </remarks>
+    public static ValueTask<ExaminedWrite> ExamineAsync(
+        RequestContext request,
+        Change change,
+        Deadline deadline,
+        bool deferred = false
+    ) =>
+        change.RemovesMany && !deferred
+            ? ExamineRemovalAsync(request, change, deadline)
+            : new(Examine(request, change, deferred));
+
+    // Apart from its caller, so that other writes allocate no closure.
     private static ValueTask<ExaminedWrite> ExamineRemovalAsync(
         RequestContext request,
         Change change,
         Deadline deadline
     ) => WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
-    /// <summary>Prepares the transaction, and checks it against the memory limits.</summary>
     private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {
         // Earlier code may have decided to reject the request unless it is a retry with a stored outcome. Returning

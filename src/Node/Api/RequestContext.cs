@@ -11,10 +11,11 @@ namespace RaftCluster.Node.Api;
 /// The state of one request, as the protocol-independent handlers see it: the caller, the options, and how to respond
 /// or forward. Each protocol derives its call type from this class, so a request costs one object.
 /// </summary>
-internal abstract class RequestContext : IRowMeter
+internal abstract partial class RequestContext : IRowMeter
 {
     private long _accessCheckedAt;
     private CancellationToken _lastDeadline;
+    private WriteCost _cost;
 
     /// <summary>The node that serves the request.</summary>
     public abstract NodeServices Node { get; }
@@ -50,14 +51,7 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public long AllowedLease { get; set; }
 
-    /// <summary>
-    /// How long applying its write will take, as the number of bytes that could be committed in that time; 0 if it was
-    /// not measured. The write throttle adds it to the write's size.
-    /// </summary>
-    public long Work { get; set; }
-
-    /// <summary>Whether <see cref="WriteWorkLimits"/> has charged the caller for the rows of its write.</summary>
-    public bool IsWriteCharged { get; set; }
+    public ref WriteCost Cost => ref _cost;
 
     /// <summary>
     /// Whether a stream, such as a feed, must check its token again before it reads more events. That depends only on
@@ -71,28 +65,6 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public virtual bool IsStillAuthorized => true;
 
-    /// <summary>
-    /// Whether the request may have taken effect, so that a later failure must be reported as an unknown outcome. It is
-    /// set when a forwarded attempt gets no response, and by handlers that go on after their first change.
-    /// </summary>
-    public bool MayBeApplied { get; set; }
-
-    /// <summary>
-    /// An error that the write gets unless an outcome is stored under its idempotency key; null for none. A site that
-    /// is not the row's home sets it: it rejects a new write, but still answers the retry of one that it has applied.
-    /// </summary>
-    public Problem? RejectionUnlessReplayed { get; set; }
-
-    /// <summary>Whether the response is that of an earlier request with the same idempotency key.</summary>
-    public bool IsReplayed { get; set; }
-
-    /// <summary>
-    /// Whether this node's own earlier attempt has stored the outcome under the request's idempotency key. A follower
-    /// sets it if it has forwarded only the transaction, and must then forward the whole request too. The leader
-    /// replays the outcome, but the caller sees it for the first time, so <see cref="IsReplayed"/> stays false.
-    /// </summary>
-    public bool HasOutcomeFromEarlierAttempt { get; set; }
-
     /// <summary>Whether the response's data was confirmed to be the newest, so that its staleness is zero.</summary>
     public bool IsFresh { get; set; }
 
@@ -104,29 +76,6 @@ internal abstract class RequestContext : IRowMeter
 
     /// <summary>Whether this node must have applied the write before it relays the leader's response.</summary>
     public bool AwaitsLocalApply { get; set; }
-
-    /// <summary>
-    /// The term in which the leader applied the transactions that this node forwarded; 0 for none. The response's
-    /// session token needs it, because this node may not have applied them yet.
-    /// </summary>
-    public long AppliedInTerm { get; set; }
-
-    /// <summary>
-    /// Also for that token: the leader's time, and its last revision that concerns other sites; null if unknown.
-    /// </summary>
-    public LeaderMark? LeaderMark { get; set; }
-
-    /// <summary>The node whose response was relayed; null for none.</summary>
-    public string? ForwardedTo { get; set; }
-
-    /// <summary>
-    /// Whether the request is idempotent, so that it may be forwarded again although its outcome is unknown. Such a
-    /// request ends when its client disconnects.
-    /// </summary>
-    public bool IsIdempotent { get; set; }
-
-    /// <summary>Whether it is a batch whose items all have idempotency keys, so that a retry is safe.</summary>
-    public bool HasIdempotencyKeys { get; set; }
 
     /// <summary>Whether the request may change something, so that its client must learn the outcome.</summary>
     public abstract bool MayChange { get; }

@@ -147,8 +147,7 @@ internal abstract class Write : Change, IAuthorizable
                 return new Result.Rejected(Rejections.KeyReused(replayed.Revision));
             }
 
-            // If this node's own earlier attempt has stored the outcome, the client sees it for the first time.
-            request.IsReplayed = !request.HasOutcomeFromEarlierAttempt;
+            request.RecordStoredOutcome();
             outcome = replayed.First;
         }
 

@@ -115,7 +115,7 @@ internal sealed class WriteThrottle
         return await proposing;
     }
 
-    private static long CostOf(RequestContext request, long bytes) => bytes + request.Work;
+    private static long CostOf(RequestContext request, long bytes) => bytes + request.Cost.Work;
 
     /// <summary>
     /// Waits for admission for three quarters of the remaining time. The rest is left for the commit, because a

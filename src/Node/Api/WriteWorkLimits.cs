@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Api;
 /// <remarks>
 /// <c>TransactionWork</c> does the measuring: it goes through the rows that a transaction would touch, step by step,
 /// and changes nothing. That can take long, so it shares the threads of long reads, and yields by a <c>Pace</c>. The
-/// result has three uses: to reject the write, to weigh it in the write throttle (<see cref="RequestContext.Work"/>),
+/// result has three uses: to reject the write, to weigh it in the write throttle (<see cref="WriteCost.Work"/>),
 /// and to charge the caller's rate limits.
 /// </remarks>
 internal static class WriteWorkLimits
@@ -43,7 +43,7 @@ internal static class WriteWorkLimits
 
     /// <summary>
     /// Measures the transactions of a request, sharing time with other long reads, and records the result in
-    /// <see cref="RequestContext.Work"/>. It charges the caller for the rows that are compared or rewritten.
+    /// <see cref="WriteCost.Work"/>. It charges the caller for the rows that are compared or rewritten.
     /// </summary>
     /// <returns>Why they must not be proposed; null when they may.</returns>
     public static async ValueTask<Problem?> CheckAsync(
@@ -53,7 +53,7 @@ internal static class WriteWorkLimits
     )
     {
         // This keeps ChargeAsync from measuring the write a second time.
-        request.IsWriteCharged = true;
+        _ = request.Cost.TryCharge();
         if (!TransactionWork.MayTakeLong(transactions))
         {
             return null;
@@ -115,12 +115,11 @@ internal static class WriteWorkLimits
     /// <param name="deadline">When the measurement ends at the latest.</param>
     public static ValueTask ChargeAsync(RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline)
     {
-        if (request.IsWriteCharged || request.Caller is not { Limits.IsEmpty: false })
+        if (request.Caller is not { Limits.IsEmpty: false } || !request.Cost.TryCharge())
         {
             return default;
         }
 
-        request.IsWriteCharged = true;
         return TransactionWork.Decode(transaction.Span) is { } decoded && TransactionWork.MayTakeLong([decoded])
             ? MeasureAsync(request, decoded, deadline)
             : default;
@@ -142,7 +141,7 @@ internal static class WriteWorkLimits
         // The store counts the keys that it passes, so the difference is what the examination has scanned.
         var before = ScannedKeys.All;
         var examined = deadline.IsExpired ? new ExaminedWrite(default, Busy, IsLarge: false) : examine();
-        request.Work = Math.Max(request.Work, (ScannedKeys.All - before) * BytesPerRow);
+        request.Cost.Measure((ScannedKeys.All - before) * BytesPerRow);
         await pace.EndAsync();
         return examined;
     }
@@ -157,12 +156,12 @@ internal static class WriteWorkLimits
         Deadline deadline
     )
     {
-        request.Work = Math.Max(request.Work, WorkOfIndexes(request.Node.Store, inputs));
+        request.Cost.Measure(WorkOfIndexes(request.Node.Store, inputs));
 
         // Unconditional puts and deletes are quick, and need no measurement.
         if (inputs.All(static input => IsPlain(input) && !input.Then.Any(IsGet)))
         {
-            request.IsWriteCharged = true;
+            _ = request.Cost.TryCharge();
             return default;
         }
 
@@ -221,7 +220,7 @@ internal static class WriteWorkLimits
         // The throttle counts committed bytes, so convert three costs to those: the rows that are visited (Total), the
         // rows that are changed in part and so stored again in full (RewrittenBytes), and the rows that are read.
         var bytes = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
-        request.Work = Math.Max(request.Work, bytes);
+        request.Cost.Measure(bytes);
 
         // The caller pays for each read of a row (ExaminedBytes), and for each change. For example, three patches of
         // one row of 1 KiB cost 3 KiB (ChangedBytes). If they are rejected, they cost only the 1 KiB that the

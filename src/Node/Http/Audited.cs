@@ -155,7 +155,7 @@ internal static partial class Audited
                     json.WriteString("problem", problem);
                 }
 
-                if (call.ForwardedTo is { } other)
+                if (call.Relay.Node is { } other)
                 {
                     json.WriteString("forwardedTo", other);
                 }

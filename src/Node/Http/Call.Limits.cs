@@ -159,7 +159,7 @@ internal sealed partial class Call
         }
 
         // A transaction that another node has served counts like a read. Only calls of the HTTP API have a route.
-        var isForwardedTransaction = _kind == RequestKind.Transaction && ForwardedTo is not null;
+        var isForwardedTransaction = _kind == RequestKind.Transaction && Relay.Node is not null;
         var isRead = _kind == RequestKind.Read || isForwardedTransaction;
         if (isRead && Route is not null && Response.StatusCode == StatusCodes.Status200OK)
         {

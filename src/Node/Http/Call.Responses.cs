@@ -28,7 +28,7 @@ internal sealed partial class Call
     {
         Response.StatusCode = status;
         var (seen, others) = _options is null ? ParseSessionHeader() : (_options.Session, _options.OtherSites);
-        var reached = api.Sessions.At(revision, AppliedInTerm, LeaderMark);
+        var reached = api.Sessions.At(revision, Relay.Term, Relay.Mark);
         api.Headers.Set(Response.Headers, reached, seen, others, linearizable: IsFresh);
         if (others?.Arrival is { } arrival && IsRejectedWithoutData(status))
         {

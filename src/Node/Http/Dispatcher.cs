@@ -185,7 +185,11 @@ internal sealed class Dispatcher(HttpServices api)
                 return;
             // A handler catches its timeout only where it knows more about the outcome.
             case OperationCanceledException when call.HasTimedOut && call.Etcd is null:
-                call.MayBeApplied |= call.MayChange;
+                if (call.MayChange)
+                {
+                    call.RecordPossibleEffect();
+                }
+
                 await call.RejectAsync(Forwarding.TimedOut(call));
                 return;
             default:

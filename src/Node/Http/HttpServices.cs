@@ -34,6 +34,12 @@ internal sealed class HttpServices : NodeServices
     /// <summary>The features of this node, in the order in which they start.</summary>
     public required IFeature[] Features { get; init; }
 
+    /// <summary>Queries all members for their views of the cluster.</summary>
+    public MemberSurvey Survey { get; } = new();
+
+    /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
+    public FairQueue<string> ScrapeQueue { get; } = new(capacity: 1);
+
     // The features set these before the node listens.
     public IOtherProtocol Etcd { get; set; } = null!;
 

@@ -194,7 +194,7 @@ public sealed class BoundedWorkTests
     public async Task Scrape_of_the_metrics_waits_for_a_turn()
     {
         await using var node = await StartAsync();
-        var turns = node.Node.Services.ScrapeQueue;
+        var turns = ((RaftCluster.Node.Http.HttpServices)node.Node.Services).ScrapeQueue;
         Assert.True(await turns.EnterAsync("other", cost: 1, TestContext.Current.CancellationToken));
 
         var scrape = node.SendAsync("GET /metrics");

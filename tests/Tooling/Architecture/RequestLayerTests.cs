@@ -9,7 +9,7 @@ public sealed class RequestLayerTests
     [InlineData(@"\bStore\.Read\b")]
     [InlineData(@"\b[aA]pi\.(Definitions|Gate|Leases|LockQueue)\b")]
     [InlineData(@"\bConsensus\.\w+Async\b")]
-    [InlineData(@"\bLeaderless[!?]?\.(Rows|Pages|Survey|Tables)\b")]
+    [InlineData(@"\bLeaderless[!?]?\.Tables\b|\bGet<LeaderlessNode>")]
     [InlineData(@"\b(RangeRemoval|LeaseScopes\.MayUse|new Subscriber|[hH]ub\.(Join|Part))\b")]
     public void Protocols_reach_rows_and_agreement_only_through_Api(string use)
     {

@@ -136,7 +136,11 @@ internal static class BatchWrite
             return;
         }
 
-        request.HasIdempotencyKeys = Array.TrueForAll(items, item => item.Key is not null);
+        if (Array.TrueForAll(items, static item => item.Key is not null))
+        {
+            request.AllowRetries(RetrySafety.KeysOfItems);
+        }
+
         using var deadline = request.StartDeadline();
         // Try locally if this node leads, and otherwise forward. Repeat if the leader has changed meanwhile.
         for (var tries = 0; ; tries++)

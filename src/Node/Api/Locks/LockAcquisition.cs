@@ -65,7 +65,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         var remaining = Remaining;
         NeedsAnotherAttempt = false;
-        _request.IsReplayed = false;
+        _request.DiscardStoredOutcome();
         // Options.Wait is the timeout of the attempt, not the time in the queue.
         _request.Options.Wait = remaining;
     }
@@ -87,7 +87,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         // After a pause of the node, the client may have disconnected long ago.
         request.Aborted.ThrowIfCancellationRequested();
         // Work is the number of bytes that the write costs. Joining the queue rewrites the lock's row with all waiters.
-        request.Work = _acquire.Queue ? Node.LockVisits.BytesOfQueue(_acquire.Name) : 0;
+        request.Cost.MeasureAnew(_acquire.Queue ? Node.LockVisits.BytesOfQueue(_acquire.Name) : 0);
         return await base.DecideAsync(request, key, deadline);
     }
 
@@ -201,7 +201,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         }
 
         // The log already has this request, so a later failure must not be reported as "not applied".
-        _request.MayBeApplied = true;
+        _request.RecordPossibleEffect();
         return Retry();
     }
 
@@ -346,7 +346,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     private Result.Rejected RejectLost(long fence)
     {
         _visit?.Responded();
-        _request.IsReplayed = false;
+        _request.DiscardStoredOutcome();
         var (row, revision) = Node.LockQueue.Read(_acquire.Name);
         var lost =
             $"the lock was acquired under this key with fence {fence}, "

@@ -21,7 +21,7 @@ internal static class LockRequests
     public static async ValueTask AcquireAsync(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
         // An owner acquires a lock only once, so the request may be sent again when its outcome is unknown.
-        request.IsIdempotent = true;
+        request.AllowRetries(RetrySafety.Idempotent);
         using var write = new LockAcquisition(request, acquire, wait);
         do
         {

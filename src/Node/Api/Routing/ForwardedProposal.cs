@@ -59,19 +59,15 @@ internal abstract class ForwardedProposal
         {
             // The request itself is forwarded next. If it has an idempotency key, the leader then finds the outcome
             // that this attempt has stored. The client sees that for the first time, so it must not count as a replay.
-            request.HasOutcomeFromEarlierAttempt |= responses is [Proposal.Done { Outcome: not Outcome.Replayed }];
+            if (responses is [Proposal.Done { Outcome: not Outcome.Replayed }])
+            {
+                request.RecordOwnOutcome();
+            }
+
             return null;
         }
 
-        request.ForwardedTo = leader.Id;
-
-        // The response's session token is built from the leader's term and position, which this node may not have yet.
-        foreach (var response in responses)
-        {
-            request.AppliedInTerm = Math.Max(request.AppliedInTerm, (response as Proposal.Done)?.Term ?? 0);
-            request.LeaderMark ??= (response as Proposal.Done)?.Leader;
-        }
-
+        request.RecordRelay(leader, responses);
         await RespondAsync(request, responses);
         return Forwarded.Answered;
     }

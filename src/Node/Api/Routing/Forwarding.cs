@@ -168,15 +168,17 @@ internal static class Forwarding
         new(ProblemCode.CommitTimeout, $"no response came from the leader, {leader.Id}, after the write was sent to it")
         {
             Outcome = ProblemOutcome.Unknown,
-            Retryable = request.Options.IsRetryable || request.HasIdempotencyKeys,
+            Retryable = request.Options.IsRetryable || request.RetrySafety == RetrySafety.KeysOfItems,
         };
 
     /// <summary>
-    /// Returns null, so that the caller tries again here, if this node leads or has just been elected. Otherwise it
-    /// reports to the forwarding node that this one is not the leader.
+    /// Returns null, so that the caller tries again here, if this node leads or has just been elected, and there is
+    /// time left. Otherwise the forwarding node must look for a leader that accepts the write.
     /// </summary>
     private static async ValueTask<Result?> RejectUnlessElectedAsync(RequestContext request, Deadline deadline) =>
-        await request.Node.Consensus.LeadsSoonAsync(deadline.Token) ? null : new Result.NotLeader();
+        !deadline.IsExpired && await request.Node.Consensus.LeadsSoonAsync(deadline.Token)
+            ? null
+            : new Result.NotLeader();
 
     /// <summary>
     /// Backs off, and records that the write may have been applied, so that no later error says "not applied".
@@ -188,7 +190,7 @@ internal static class Forwarding
         Deadline deadline
     )
     {
-        request.MayBeApplied = true;
+        request.RecordPossibleEffect();
         return BackOffAsync(request, triedLeader, tries, deadline);
     }
 

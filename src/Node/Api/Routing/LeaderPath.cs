@@ -21,7 +21,7 @@ internal static class LeaderPath
         bool isIdempotent = true
     )
     {
-        request.IsIdempotent = isIdempotent;
+        request.AllowRetries(isIdempotent ? RetrySafety.Idempotent : RetrySafety.OwnKey);
         using var deadline = request.StartDeadline();
         for (var tries = 0; ; tries++)
         {

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Proposes an encoded transaction once, on whichever node leads. It is a cheaper alternative to
-/// <see cref="WritePath"/> for writes that need no idempotency key, fences or table definitions.
+/// Takes an encoded transaction to <see cref="Proposals"/> on whichever node leads. Unlike <see cref="WritePath"/>, it
+/// returns the outcome to its caller, and knows no idempotency keys or table definitions.
 /// </summary>
 internal static class ProposalPath
 {
@@ -26,43 +26,23 @@ internal static class ProposalPath
         Func<RequestContext, Proposal?, Result?, T> conclude
     )
     {
-        var node = request.Node;
+        var change = new EncodedChange(transaction, removesMany);
         await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
-
-        // Reject a write that needs too much memory. A follower checks that too, because it may forward only the
-        // encoded transaction, and not the request.
-        var examined = removesMany
-            ? await ExamineRemovalAsync(request, transaction, deadline)
-            : WriteAdmission.Examine(request, Plan.Propose(transaction), mayRemove: true, mayBeLarge: false);
-        if (examined.CapacityProblem is { } tooLarge)
-        {
-            return conclude(request, null, new Result.Rejected(tooLarge));
-        }
-
-        // Propose here if this node leads, and otherwise forward. Repeat while the leadership changes.
         for (var tries = 0; ; tries++)
         {
-            var leads = node.Consensus.Leadership.Role == Role.Leader;
+            var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                // The end of a lease may remove rows that are shared with other clusters (sites). Such a write carries
-                // this site's identity, which must first be established after a restore or a restart.
-                if (!node.Sites.HasIdentity && !await node.Sites.WaitForIdentityAsync(deadline.Token))
-                {
-                    return conclude(request, null, new Result.Rejected(Forwarding.TimedOut(request)));
-                }
-
-                using var admission = WriteAdmission.Check(request, examined);
-                if (admission.Rejection is { } rejection)
-                {
-                    return conclude(request, null, new Result.Rejected(rejection));
-                }
-
-                var proposal = await WriteAdmission.ProposeAsync(request, examined, key: null, deadline);
+                var (proposal, rejection) = await Proposals.DecideAsync(request, change, key: null, deadline);
                 if (proposal is not Proposal.NotLeader)
                 {
-                    return conclude(request, proposal, null);
+                    return conclude(request, proposal, rejection is null ? null : new Result.Rejected(rejection));
                 }
+            }
+            // The leader may get only the transaction, and then does not examine it.
+            else if (await Proposals.ExamineAsync(request, change, deadline) is { CapacityProblem: { } tooLarge })
+            {
+                return conclude(request, null, new Result.Rejected(tooLarge));
             }
 
             // The leader must examine a removal of many rows and a write under a quota, so it gets the request itself.
@@ -86,17 +66,14 @@ internal static class ProposalPath
         }
     }
 
-    /// <summary>Examines a write that may scan many rows, for which it queues with the long reads.</summary>
-    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(
-        RequestContext request,
-        ReadOnlyMemory<byte> transaction,
-        Deadline deadline
-    ) =>
-        WriteWorkLimits.ExamineRemovalAsync(
-            request,
-            () => WriteAdmission.Examine(request, Plan.Propose(transaction), mayRemove: true, mayBeLarge: true),
-            deadline
-        );
+    private sealed class EncodedChange(ReadOnlyMemory<byte> transaction, bool removesMany) : Change
+    {
+        public override bool RemovesMany => removesMany;
+
+        public override bool PutsOnLease => true;
+
+        public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
+    }
 
     /// <summary>Forwards a transaction to the leader without its request, and stores the leader's response.</summary>
     private sealed class ForwardedTransaction(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal

@@ -73,7 +73,11 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
         var result = await ReadAdmission.CatchUpAsync(request, deadline) is { } stale
             ? new Result.Rejected(stale)
             : await (isDryRun ? RehearseAsync(request, deadline) : ChangeAsync(request, deadline));
-        request.MayBeApplied |= _changes.Count > 0;
+        if (_changes.Count > 0)
+        {
+            request.RecordPossibleEffect();
+        }
+
         return result switch
         {
             Result.Rejected({ Outcome: ProblemOutcome.Unknown } unknown) => new Result.Rejected(

@@ -22,7 +22,7 @@ internal static class MetricsPage
         // Collect the complete page before sending any of it, so that a failure gives an error and not half a page.
         using var page = new MemoryStream();
         // Only one request collects at a time, and waiting tokens take turns. Callers without a token share one name.
-        using (await call.Node.ScrapeQueue.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
+        using (await call.Api.ScrapeQueue.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))
         {
             page.Capacity = 64 << 10;
             await call.Api.Diagnosis.Metrics.WriteAsync(page, isOpenMetrics, call.Aborted);

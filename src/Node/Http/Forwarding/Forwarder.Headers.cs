@@ -109,7 +109,7 @@ internal sealed partial class Forwarder
         }
 
         // The leader has replayed the outcome of this node's own earlier attempt. For the client that is no replay.
-        if (call.HasOutcomeFromEarlierAttempt)
+        if (call.Replay == Replay.OfOwnAttempt)
         {
             headers.Remove(HeaderNames.Replayed);
         }

@@ -98,7 +98,7 @@ internal sealed partial class Forwarder
             }
 
             CopyStatusAndHeaders(call, response);
-            call.ForwardedTo = leader.Id;
+            call.RecordRelay(leader);
             call.ForwardedRejection = response.IsSuccessStatusCode ? default : bufferedBody;
             if (bufferedBody is not null)
             {

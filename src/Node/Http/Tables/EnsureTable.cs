@@ -29,7 +29,8 @@ internal static class EnsureTable
                 return;
             }
 
-            (call.IsIdempotent, call.OnlyReads) = (true, isDryRun);
+            call.AllowRetries(RetrySafety.Idempotent);
+            call.OnlyReads = isDryRun;
             await (
                 WantedTable.Read(table, request!.Json, TableChecks.Stored(call, table), out var wanted) is { } fault
                     ? call.RejectAsync(Rejections.OfInput(fault))

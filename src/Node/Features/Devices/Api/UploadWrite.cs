@@ -63,7 +63,11 @@ internal sealed class UploadWrite(UploadInput input) : Write
 
         // A device that got no response sends the same upload again. Such a replay changes nothing, is not counted in
         // the metrics, and gets the revision of the first attempt.
-        request.IsReplayed |= uploaded.State == UploadState.Replayed;
+        if (uploaded.State == UploadState.Replayed)
+        {
+            request.RecordStoredOutcome();
+        }
+
         if (!request.IsReplayed)
         {
             request.Node.Get<UploadCounts>().Count(input.Writes.Length, uploaded);

@@ -21,7 +21,11 @@ internal sealed partial class HomeWrite
     private async ValueTask RespondFromReplyAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
         // IsRetryable means that the client has sent an idempotency key, so only then is a replay reported to it.
-        request.IsReplayed = reply.IsReplayed && request.Options.IsRetryable;
+        if (reply.IsReplayed && request.Options.IsRetryable)
+        {
+            request.RecordStoredOutcome();
+        }
+
         await (
             reply.Outcome switch
             {

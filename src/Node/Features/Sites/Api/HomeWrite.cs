@@ -155,7 +155,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// </summary>
     private ValueTask RespondLocallyAsync()
     {
-        request.RejectionUnlessReplayed = _route.RemoteHome is { } site ? HomeIsElsewhereError(site) : _route.Rejection;
+        request.AcceptOnlyReplay(_route.RemoteHome is { } site ? HomeIsElsewhereError(site) : _route.Rejection);
         return channel.RespondLocallyAsync();
     }
 

@@ -103,7 +103,7 @@ internal static class SubscriptionRequests
             async (subscription, cancellation) =>
             {
                 // From here on, a timeout must be reported as an unknown outcome.
-                request.MayBeApplied = true;
+                request.RecordPossibleEffect();
                 return await subscription.Saver.DiscardLettersAsync(cancellation)
                     ? await SaveAndGetStatusAsync(subscription, cancellation)
                     : null;
@@ -260,7 +260,7 @@ internal static class SubscriptionRequests
         CancellationToken cancellation
     )
     {
-        request.MayBeApplied = true;
+        request.RecordPossibleEffect();
         return await SaveAndGetStatusAsync(subscription, cancellation);
     }
 

@@ -153,7 +153,7 @@ internal static class WorkerRequests
             }
 
             // The verdicts are applied in memory. If the request fails from here on, its outcome is unknown.
-            request.MayBeApplied = true;
+            request.RecordPossibleEffect();
             return await subscription.Saver.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
         }
     }

@@ -1,0 +1,96 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>What makes it safe to send a request again whose outcome is unknown.</summary>
+internal enum RetrySafety
+{
+    /// <summary>Only its idempotency key, if it has one.</summary>
+    OwnKey,
+
+    /// <summary>It is a batch whose items all have idempotency keys. Only its client retries it.</summary>
+    KeysOfItems,
+
+    /// <summary>Running it twice does no harm. Such a request ends when its client disconnects.</summary>
+    Idempotent,
+}
+
+/// <summary>Which attempt has stored the outcome that a request gets under its idempotency key.</summary>
+internal enum Replay
+{
+    /// <summary>This one, or there is no key.</summary>
+    None,
+
+    /// <summary>
+    /// An earlier attempt of this node, which forwarded only the transaction and must now forward the whole request.
+    /// The leader replays the outcome, but the client sees it for the first time.
+    /// </summary>
+    OfOwnAttempt,
+
+    /// <summary>An earlier request of the client.</summary>
+    OfEarlierRequest,
+}
+
+/// <summary>The node whose response a request gets.</summary>
+/// <param name="Node">Null if the request was not forwarded.</param>
+/// <param name="Term">
+/// The term in which it applied the forwarded transactions; 0 for none. The response's session token needs that and the
+/// <paramref name="Mark"/>, because this node may not have applied them yet.
+/// </param>
+internal readonly record struct Relay(string? Node, long Term, LeaderMark? Mark);
+
+/// <content>What earlier attempts of the request have done, here or at other nodes.</content>
+internal abstract partial class RequestContext
+{
+    public RetrySafety RetrySafety { get; private set; }
+
+    public bool IsIdempotent => RetrySafety == RetrySafety.Idempotent;
+
+    /// <summary>
+    /// Whether the request may have taken effect, so that a later failure must be reported as an unknown outcome.
+    /// Nothing takes that back.
+    /// </summary>
+    public bool MayBeApplied { get; private set; }
+
+    public Replay Replay { get; private set; }
+
+    public bool IsReplayed => Replay == Replay.OfEarlierRequest;
+
+    /// <summary>An error that the write gets unless an outcome is stored under its idempotency key.</summary>
+    public Problem? RejectionUnlessReplayed { get; private set; }
+
+    public Relay Relay { get; private set; }
+
+    /// <summary>A handler calls this before its first attempt.</summary>
+    public void AllowRetries(RetrySafety safety) => RetrySafety = safety;
+
+    /// <summary>A forwarded attempt got no response, or a handler goes on after its first change.</summary>
+    public void RecordPossibleEffect() => MayBeApplied = true;
+
+    public void RecordOwnOutcome() => Replay = Replay.OfOwnAttempt;
+
+    /// <summary>The client sees a replay, unless this node has just stored that outcome.</summary>
+    public void RecordStoredOutcome() => Replay = Replay == Replay.None ? Replay.OfEarlierRequest : Replay;
+
+    /// <summary>The handler runs the request again, instead of responding with the stored outcome.</summary>
+    public void DiscardStoredOutcome() => Replay = IsReplayed ? Replay.None : Replay;
+
+    /// <summary>A site that is not the row's home still responds to the retry of a write that it applied.</summary>
+    public void AcceptOnlyReplay(Problem? rejection) => RejectionUnlessReplayed = rejection;
+
+    /// <param name="responses">Its responses to forwarded transactions; empty if it got the request itself.</param>
+    public void RecordRelay(Member from, ReadOnlySpan<Proposal> responses = default)
+    {
+        var (_, term, mark) = Relay;
+        foreach (var response in responses)
+        {
+            if (response is Proposal.Done done)
+            {
+                term = Math.Max(term, done.Term);
+                mark ??= done.Leader;
+            }
+        }
+
+        Relay = new Relay(from.Id, term, mark);
+    }
+}
