@@ -41,7 +41,7 @@ public class StoreBenchmarks : IDisposable
     }
 
     private ReadOnlyMemory<byte> Keyed(ReadOnlyMemory<byte> transaction) =>
-        EntryCodec.EncodeFramed(
+        EntryCodec.EncodeInEnvelope(
             new IdempotencyOptions($"order {++_keys}", (UInt128)_keys, KeepForMs: 86_400_000, KeepAtMost: 2_000_000),
             [],
             transaction.Span

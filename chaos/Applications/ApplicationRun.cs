@@ -66,7 +66,7 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
     private async Task ProbeAsync(ClientWorld world, Func<Task> meanwhile)
     {
         await ProbeClient.DefineAsync(world);
-        var (chance, register) = (new Random(options.Seed), new Generation("register", RegisterOperations));
+        var (chance, register) = (new Random(options.Seed), new RotatingKey("register", RegisterOperations));
         using var end = new CancellationTokenSource();
         var probing = Task.WhenAll(
             Enumerable

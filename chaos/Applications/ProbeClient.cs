@@ -17,10 +17,10 @@ internal sealed class ProbeClient : Client
 
     private const int MostTries = 5;
 
-    private readonly Generation _register;
+    private readonly RotatingKey _register;
 
     /// <summary>Each stays at one node. Otherwise all would soon wait for the same silent node.</summary>
-    public ProbeClient(ClientWorld world, Random chance, Generation register, int node)
+    public ProbeClient(ClientWorld world, Random chance, RotatingKey register, int node)
         : base(world, chance, Workload.Register) => (_register, Only) = (register, node);
 
     /// <inheritdoc/>

@@ -5,21 +5,21 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>Reads, writes and deletes a row that a few clients share, with majorities.</summary>
-internal sealed class CopiedRowClient(ClientWorld world, Random chance, Generation rows)
+internal sealed class CopiedRowClient(ClientWorld world, Random chance, RotatingKey rows)
     : CopyClient(world, chance, Workload.Copied)
 {
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
     {
-        var generation = rows.Key;
-        var row = generation.Replace('/', '-');
+        var current = rows.Key;
+        var row = current.Replace('/', '-');
         var done = Chance.Next(100) switch
         {
             < 55 => (await GetAsync(row)).Done,
             < 95 => await PutAsync(row),
             _ => await DeleteAsync(row),
         };
-        rows.Count(generation, done.IsOpen);
+        rows.Count(current, done.IsOpen);
     }
 }
 
@@ -30,7 +30,7 @@ internal sealed class QuorumClient(
     ClientWorld world,
     Random chance,
     string workload,
-    Generation rows,
+    RotatingKey rows,
     string read,
     params string[] writes
 ) : CopyClient(world, chance, workload)
@@ -41,13 +41,13 @@ internal sealed class QuorumClient(
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
     {
-        var generation = rows.Key;
-        var row = generation.Replace('/', '-');
+        var current = rows.Key;
+        var row = current.Replace('/', '-');
         var done =
             Chance.Next(2) == 0
                 ? (await GetAsync(row, read)).Done
                 : await PutAsync(row, writes[Chance.Next(writes.Length)]);
-        rows.Count(generation, done.IsOpen);
+        rows.Count(current, done.IsOpen);
     }
 }
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Chaos.Leaderless;
 /// <summary>
 /// Adds to a merged row that a few clients share, reads it and deletes it. Some additions continue in a partition.
 /// </summary>
-internal sealed class MergingClient(ClientWorld world, Random chance, Generation rows)
+internal sealed class MergingClient(ClientWorld world, Random chance, RotatingKey rows)
     : CopyClient(world, chance, Workload.Merged)
 {
     /// <inheritdoc/>
@@ -15,8 +15,8 @@ internal sealed class MergingClient(ClientWorld world, Random chance, Generation
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
     {
-        var generation = rows.Key;
-        var row = generation.Replace('/', '-');
+        var current = rows.Key;
+        var row = current.Replace('/', '-');
         var done = Chance.Next(100) switch
         {
             < 40 => (await GetAsync(row)).Done,
@@ -24,7 +24,7 @@ internal sealed class MergingClient(ClientWorld world, Random chance, Generation
             < 88 => await AddAsync(row, ToOne),
             _ => await DeleteAsync(row),
         };
-        rows.Count(generation, done.IsOpen || done.Quorum == ToOne);
+        rows.Count(current, done.IsOpen || done.Quorum == ToOne);
     }
 }
 

@@ -5,7 +5,7 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Replicas;
 
 /// <summary>Reads the sessions' rows at the other levels, and lets no node pass a read on to the leader.</summary>
-internal sealed class ReplicaReader(ClientWorld world, Random chance, Generation keys)
+internal sealed class ReplicaReader(ClientWorld world, Random chance, RotatingKey keys)
     : Client(world, chance, Workload.Session)
 {
     private static readonly (string, string) _here = ("Raft-Fallback", "fail");

@@ -32,14 +32,14 @@ internal sealed class Load : IDisposable
         Random Next() => new(chance.Next());
         for (var group = 0; group < times; group++)
         {
-            Generation[] registers =
+            RotatingKey[] registers =
             [
                 new($"register/{group}a", RegisterOperations),
                 new($"register/{group}b", RegisterOperations),
             ];
             var (sessions, list) = (
-                new Generation($"session/{group}", SessionOperations),
-                new Generation($"list/{group}", Appends)
+                new RotatingKey($"session/{group}", SessionOperations),
+                new RotatingKey($"list/{group}", Appends)
             );
             _clients.AddRange(Enumerable.Range(0, 6).Select(_ => new RegisterClient(world, Next(), registers)));
             _clients.AddRange(
@@ -51,11 +51,11 @@ internal sealed class Load : IDisposable
             _clients.AddRange(
                 Enumerable.Range(0, 2).Select(at => new LedgerClient(world, Next(), (2 * group) + at + 1))
             );
-            var table = new Generation($"table.{group}", TableOperations);
+            var table = new RotatingKey($"table.{group}", TableOperations);
             _clients.AddRange(TableClient.Columns.Select(column => new TableClient(world, Next(), table, column)));
-            var copied = new Generation($"copied.{group}", CopiedOperations);
+            var copied = new RotatingKey($"copied.{group}", CopiedOperations);
             _clients.AddRange(Enumerable.Range(0, 3).Select(_ => new CopiedRowClient(world, Next(), copied)));
-            Generation Rows(string workload) => new($"{workload}.{group}", QuorumOperations);
+            RotatingKey Rows(string workload) => new($"{workload}.{group}", QuorumOperations);
             var everywhere = Rows(Workload.AllOne);
             _clients.AddRange(
                 Enumerable
@@ -111,7 +111,7 @@ internal sealed class Load : IDisposable
 
         if (world.Replicas.Count > 0)
         {
-            var rows = new Generation("session/replicas", SessionOperations);
+            var rows = new RotatingKey("session/replicas", SessionOperations);
             for (var at = 1; at <= 3; at++)
             {
                 _clients.Add(new SessionClient(world, Next(), rows, (4 * times) + at) { UsesReplicas = true });

@@ -7,7 +7,7 @@ namespace RaftCluster.Chaos.Workloads;
 /// <summary>
 /// Appends elements to a shared list, with a read followed by a write on the condition that the list is unchanged.
 /// </summary>
-internal sealed class AppendClient(ClientWorld world, Random chance, Generation keys)
+internal sealed class AppendClient(ClientWorld world, Random chance, RotatingKey keys)
     : Client(world, chance, Workload.List)
 {
     /// <inheritdoc/>

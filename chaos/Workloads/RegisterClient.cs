@@ -5,7 +5,7 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>Reads, writes, deletes and compare-and-sets rows that it shares with at most five other clients.</summary>
-internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnlyList<Generation> keys)
+internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnlyList<RotatingKey> keys)
     : Client(world, chance, Workload.Register)
 {
     private readonly Dictionary<string, (string? Value, long Revision)> _seen = [];
@@ -13,8 +13,8 @@ internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnly
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
     {
-        var generation = keys[Chance.Next(keys.Count)];
-        var key = generation.Key;
+        var rotating = keys[Chance.Next(keys.Count)];
+        var key = rotating.Key;
         var done = Chance.Next(100) switch
         {
             < 40 => (await ReadAsync(key, Consistency.Linearizable)).Done,
@@ -25,7 +25,7 @@ internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnly
             < 90 => await CompareAsync(key),
             _ => await TransactAsync(key),
         };
-        generation.Count(key, done.IsOpen);
+        rotating.Count(key, done.IsOpen);
         if (done is { Kind: OperationKind.Read, Outcome: Outcome.Ok, Consistency: Consistency.Linearizable })
         {
             _seen[key] = (done.Result, done.RowRevision ?? 0);

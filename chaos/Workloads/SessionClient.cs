@@ -5,10 +5,10 @@ namespace RaftCluster.Chaos.Workloads;
 /// <summary>Writes and reads shared rows on changing nodes, sending the session token of its last response.</summary>
 internal sealed class SessionClient : Client
 {
-    private readonly Generation _keys;
+    private readonly RotatingKey _keys;
     private string? _token;
 
-    public SessionClient(ClientWorld world, Random chance, Generation keys, int session)
+    public SessionClient(ClientWorld world, Random chance, RotatingKey keys, int session)
         : base(world, chance, Workload.Session) => (_keys, Session) = (keys, session);
 
     /// <inheritdoc/>

@@ -11,7 +11,7 @@ namespace RaftCluster.Chaos.Workloads;
 /// <param name="chance">The source of its random choices.</param>
 /// <param name="rows">The row that is shared now.</param>
 /// <param name="column">The column that is its own.</param>
-internal sealed class TableClient(ClientWorld world, Random chance, Generation rows, string column)
+internal sealed class TableClient(ClientWorld world, Random chance, RotatingKey rows, string column)
     : Client(world, chance, Workload.Table)
 {
     /// <summary>The columns that are patched; each is 0 in a new row.</summary>
@@ -64,8 +64,8 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
     {
-        var generation = rows.Key;
-        var row = generation.Replace('/', '-');
+        var current = rows.Key;
+        var row = current.Replace('/', '-');
         var done = Chance.Next(100) switch
         {
             < 50 => await PatchAsync(row),
@@ -73,7 +73,7 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
             < 97 => await FilterAsync(),
             _ => await PutAsync(Ask(OperationKind.Patch, row) with { Value = $$"""{"{{column}}":"no number"}""" }),
         };
-        rows.Count(generation, done.IsOpen);
+        rows.Count(current, done.IsOpen);
     }
 
     private async Task<Operation> PatchAsync(string row)

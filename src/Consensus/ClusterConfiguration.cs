@@ -69,8 +69,8 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public const int LastWithoutFolderVersion = 5;
 
-    /// <summary>The oldest state version whose nodes can read an <see cref="Origin"/>.</summary>
-    public const int FirstWithOrigin = 6;
+    /// <summary>The oldest state version whose nodes can read a <see cref="Nonce"/>.</summary>
+    public const int FirstWithNonce = 6;
 
     public const int MaximumMembers = 64;
 
@@ -93,17 +93,16 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 
     /// <summary>
     /// A random number that tells this cluster from one that was recreated with the same name and members, and so has
-    /// the same cluster id. It is unrelated to the origins of shared tables. A new cluster draws it with its first
-    /// state version, and it never changes. It is 0 in a cluster that an older version began, and after a restore or a
-    /// recovery, which draw a new cluster id instead.
+    /// the same cluster id. A new cluster draws it with its first state version, and it never changes. It is 0 in a
+    /// cluster that an older version began, and after a restore or a recovery, which draw a new cluster id instead.
     /// </summary>
-    public ulong Origin { get; init; }
+    public ulong Nonce { get; init; }
 
     /// <summary>
-    /// Whether the <see cref="Origin"/> was logged before the cluster's first write. Only then do session tokens
-    /// include it. The origin's lowest bit records this.
+    /// Whether the <see cref="Nonce"/> was logged before the cluster's first write. Only then do session tokens
+    /// include it. The nonce's lowest bit records this.
     /// </summary>
-    public bool OriginPrecedesWrites => (Origin & 1) == 1;
+    public bool NoncePrecedesWrites => (Nonce & 1) == 1;
 
     public IEnumerable<ConfiguredMember> Voters => Members.Where(member => member.IsVoter);
 
@@ -138,23 +137,23 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 
     /// <summary>This configuration with a member added, or replacing the one with the same name.</summary>
     public ClusterConfiguration With(ConfiguredMember member) =>
-        new(Members.Where(other => other.Id != member.Id).Append(member), StateVersion) { Origin = Origin };
+        new(Members.Where(other => other.Id != member.Id).Append(member), StateVersion) { Nonce = Nonce };
 
     public ClusterConfiguration Without(string id) =>
-        new(Members.Where(member => member.Id != id), StateVersion) { Origin = Origin };
+        new(Members.Where(member => member.Id != id), StateVersion) { Nonce = Nonce };
 
-    public ClusterConfiguration WithStateVersion(int stateVersion) => new(Members, stateVersion) { Origin = Origin };
+    public ClusterConfiguration WithStateVersion(int stateVersion) => new(Members, stateVersion) { Nonce = Nonce };
 
     /// <summary>
     /// The <see cref="IClusterStatus.HistoryId"/> of a cluster with this configuration. It changes with a restore or a
-    /// recovery (a new cluster id), and when the cluster is recreated (a new origin).
+    /// recovery (a new cluster id), and when the cluster is recreated (a new nonce).
     /// </summary>
-    public ulong HistoryIdIn(ulong clusterId) => clusterId ^ Origin;
+    public ulong HistoryIdIn(ulong clusterId) => clusterId ^ Nonce;
 
     public bool Equals(ClusterConfiguration? other) =>
         other is not null
         && StateVersion == other.StateVersion
-        && Origin == other.Origin
+        && Nonce == other.Nonce
         && Members.SequenceEqual(other.Members);
 
     public override bool Equals(object? obj) => Equals(obj as ClusterConfiguration);

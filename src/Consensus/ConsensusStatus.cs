@@ -117,9 +117,9 @@ public sealed record ConsensusStatus(
 
     /// <summary>
     /// A random number that tells this cluster from one that was recreated with the same id; 0 for none. See
-    /// <see cref="ClusterConfiguration.Origin"/>.
+    /// <see cref="ClusterConfiguration.Nonce"/>.
     /// </summary>
-    public ulong Origin { get; init; }
+    public ulong Nonce { get; init; }
 
     /// <summary>The first index of its log. Earlier entries are reflected only in the rows.</summary>
     public long FirstIndex { get; init; } = 1;

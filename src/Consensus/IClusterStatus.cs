@@ -41,7 +41,7 @@ public interface IClusterStatus
     /// it, so that those of another cluster are recognized. It is null on a node that has no write yet and does not
     /// lead, because the number may still come with the log.
     /// </summary>
-    ulong? SessionOrigin => 0;
+    ulong? SessionNonce => 0;
 
     /// <summary>The current gauges, for metrics. They are built for each call, which may read from the log.</summary>
     ConsensusFigures Figures => ConsensusFigures.None;

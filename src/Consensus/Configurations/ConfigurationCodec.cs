@@ -14,11 +14,11 @@ internal static class ConfigurationCodec
     private const byte FormatWithPriorities = 5;
 
     /// <summary>
-    /// The format that adds the origin, a random number that a new cluster draws once; 0 means that it has none.
+    /// The format that adds the nonce, a random number that a new cluster draws once; 0 means that it has none.
     /// </summary>
-    private const byte FormatWithOrigin = 4;
+    private const byte FormatWithNonce = 4;
 
-    /// <summary>The format without an origin, in which members may have DNS names.</summary>
+    /// <summary>The format without a nonce, in which members may have DNS names.</summary>
     private const byte FormatWithDnsNames = 3;
 
     /// <summary>
@@ -40,9 +40,9 @@ internal static class ConfigurationCodec
         var writer = new SpanWriter(bytes);
         writer.U8(format);
         writer.U16(checked((ushort)configuration.StateVersion));
-        if (format >= FormatWithOrigin)
+        if (format >= FormatWithNonce)
         {
-            writer.U64(configuration.Origin);
+            writer.U64(configuration.Nonce);
         }
 
         writer.U16(checked((ushort)configuration.Members.Length));
@@ -84,7 +84,7 @@ internal static class ConfigurationCodec
         }
 
         var stateVersion = format == FormatWithoutStateVersion ? 0 : reader.U16();
-        var origin = format >= FormatWithOrigin ? reader.U64() : 0;
+        var nonce = format >= FormatWithNonce ? reader.U64() : 0;
         var members = new List<ConfiguredMember>();
         for (var left = reader.U16(); left > 0; left--)
         {
@@ -109,7 +109,7 @@ internal static class ConfigurationCodec
             );
         }
 
-        return new ClusterConfiguration(members, stateVersion) { Origin = origin };
+        return new ClusterConfiguration(members, stateVersion) { Nonce = nonce };
     }
 
     /// <summary>The oldest format that holds the configuration, so that older nodes read all that they can.</summary>
@@ -118,7 +118,7 @@ internal static class ConfigurationCodec
         {
             { HasReplicasOrZones: true } => Format,
             { HasPriorities: true } => FormatWithPriorities,
-            { Origin: not 0 } => FormatWithOrigin,
+            { Nonce: not 0 } => FormatWithNonce,
             { HasNames: true } => FormatWithDnsNames,
             _ => FormatWithIpAddresses,
         };

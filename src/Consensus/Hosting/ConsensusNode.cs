@@ -58,20 +58,20 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// The random number that the cluster drew before its first write, by which session tokens of another cluster are
     /// recognized. It is 0 if the cluster drew none then, and null while this node can't know yet.
     /// </summary>
-    public ulong? SessionOrigin
+    public ulong? SessionNonce
     {
         get
         {
             // The number is stored in a configuration. A node that has applied a write, or that leads (LedTerm is not
             // 0), would have that configuration by now. Check this before reading the configuration, or both could
             // arrive in between, and the result would wrongly be 0.
-            var wouldKnowOrigin = _parts.Revisions.Reached > 0 || LedTerm != 0;
-            if (Core.Callers.Current is { OriginPrecedesWrites: true } configuration)
+            var wouldKnowNonce = _parts.Revisions.Reached > 0 || LedTerm != 0;
+            if (Core.Callers.Current is { NoncePrecedesWrites: true } configuration)
             {
-                return configuration.Origin;
+                return configuration.Nonce;
             }
 
-            return wouldKnowOrigin ? 0UL : null;
+            return wouldKnowNonce ? 0UL : null;
         }
     }
 

@@ -233,9 +233,9 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     }
 
     /// <summary>
-    /// Creates what this node tells others in a handshake, and the handlers for what they tell it. The lineage says
-    /// which history a node has. A log report says how far its sender has seen the receiver's log reach, which reveals
-    /// a folder that was rolled back. The callbacks run only after the start, when <see cref="Core"/> exists.
+    /// Creates what this node tells others in a handshake, and the handlers for what they tell it. The history span
+    /// says which history a node has. A log report says how far its sender has seen the receiver's log reach, which
+    /// reveals a folder that was rolled back. The callbacks run only after the start, when <see cref="Core"/> exists.
     /// </summary>
     private PeerIdentity CreateIdentity(ConsensusOptions options, NodeStorage storage) =>
         new(
@@ -247,20 +247,20 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             Removed: (index, message) => Core.ConfigurationWatch.OnRemovalReported(index, message)
         )
         {
-            Lineage = () => LineageOf(options, storage),
+            HistorySpan = () => HistorySpanOf(options, storage),
             LogReportFor = peer => new LogReport(
                 Committed: MarkOf(storage.Rows.Applied),
                 Seen: Core.Peers.Find(peer)?.Watermark.Mark ?? default
             ),
-            OnLogReport = (peer, lineage, report) =>
+            OnLogReport = (peer, span, report) =>
                 Core.RollbackDetector.Receive(
                     peer,
                     report,
-                    sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
+                    sharesHistory: HistorySpanOf(options, storage).IsSharedWith(span)
                 ),
-            LacksWritesOf = lineage => storage.FirstWrite.LacksWritesOf(lineage, storage.Rows.Applied),
-            // Called before a snapshot is installed, so that this node adopts the lineage of its sender.
-            AdoptLineage = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
+            LacksWritesOf = span => storage.FirstWrite.LacksWritesOf(span, storage.Rows.Applied),
+            // Called before a snapshot is installed, so that this node adopts the history span of its sender.
+            AdoptHistorySpan = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
         };
 
     private SnapshotReceiver CreateSnapshotReceiver(
@@ -298,13 +298,13 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     private static LogMark MarkOf(AppliedPosition applied) => new(applied.Term, applied.Index);
 
-    private static Lineage LineageOf(ConsensusOptions options, NodeStorage storage)
+    private static HistorySpan HistorySpanOf(ConsensusOptions options, NodeStorage storage)
     {
         // The history id depends on a random number, which a new cluster draws when it first raises its state version.
-        // Before that raise the id may still change, so the lineage has 0, for unknown.
+        // Before that raise the id may still change, so the history span has 0, for unknown.
         var committed = storage.Committed.Configuration;
         var isFinal = committed.StateVersion > ConsensusOptions.FirstVersion;
-        return storage.FirstWrite.LineageAt(storage.Rows.Applied) with
+        return storage.FirstWrite.HistorySpanAt(storage.Rows.Applied) with
         {
             HistoryId = isFinal ? committed.HistoryIdIn(options.ClusterId) : 0,
         };

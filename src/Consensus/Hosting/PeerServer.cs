@@ -14,9 +14,9 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// channel, only the newest is served, so that frames delayed in a broken connection can't arrive after newer ones.
 /// </summary>
 /// <remarks>
-/// A channel is one kind of traffic, such as entries or votes, with a connection of its own. A node's lineage is the
-/// times of its history's first and last write. Two lineages contradict each other if the nodes have the same cluster
-/// id but different histories, as after a majority has restarted with empty folders.
+/// A channel is one kind of traffic, such as entries or votes, with a connection of its own. A node's history span is
+/// the times of its history's first and last write. Two history spans contradict each other if the nodes have the same
+/// cluster id but different histories, as after a majority has restarted with empty folders.
 /// </remarks>
 internal sealed partial class PeerServer(
     PeerIdentity identity,
@@ -112,10 +112,10 @@ internal sealed partial class PeerServer(
                 ThrowIfNoLongerServed(connection, hello);
 
                 // A node that installs a snapshot never applies the history's first write, so it takes that write's
-                // time for its own lineage from the sender.
+                // time for its own history span from the sender.
                 if (frame.Kind == FrameKind.SnapshotInstall)
                 {
-                    identity.AdoptLineage?.Invoke(hello.Lineage);
+                    identity.AdoptHistorySpan?.Invoke(hello.HistorySpan);
                 }
 
                 // Read indexes and proposals wait for a majority, and replicas' writes for the disk, so the next such
@@ -200,12 +200,12 @@ internal sealed partial class PeerServer(
     /// </summary>
     private Frame.WelcomeBody ExchangeLogReports(in Frame.HelloBody hello, ushort protocol)
     {
-        identity.OnLogReport?.Invoke(hello.From, hello.Lineage, hello.LogReport);
+        identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
         return new Frame.WelcomeBody(
             clocks.WallClockMs,
             protocol,
             identity.StateVersion,
-            identity.Lineage(),
+            identity.HistorySpan(),
             clocks.ClusterTimeMs,
             identity.LogReportFor(hello.From)
         );
@@ -227,7 +227,7 @@ internal sealed partial class PeerServer(
 
         // The caller may have been removed, or this node's first write may have shown that the histories differ.
         var isAccepted = callers.Of(hello.From, hello.Configuration) is CallerStanding.Accepted;
-        if (!isAccepted || hello.Lineage.Contradicts(identity.Lineage()))
+        if (!isAccepted || hello.HistorySpan.Contradicts(identity.HistorySpan()))
         {
             throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
         }
@@ -295,7 +295,7 @@ internal sealed partial class PeerServer(
             _ when hello.ClusterId != identity.ClusterId =>
                 $"{identity.NodeId} is of cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
             _ when hello.To != identity.NodeId => $"this address is {identity.NodeId}'s, not {hello.To}'s",
-            _ when hello.Lineage.Contradicts(identity.Lineage()) => ExclusionMessages.TwoHistories(
+            _ when hello.HistorySpan.Contradicts(identity.HistorySpan()) => ExclusionMessages.TwoHistories(
                 identity.NodeId,
                 hello.From
             ),

@@ -60,7 +60,7 @@ internal sealed class StatusReport(
                 Configuration = configuration.Index,
                 ConfigurationTerm = configuration.Term,
                 IsConfigurationCommitted = configuration.Index <= progress.Committed,
-                Origin = configuration.Configuration.Origin,
+                Nonce = configuration.Configuration.Nonce,
                 FirstIndex = log.FirstIndex,
                 FirstWriteTime = firstWrite.Time,
                 RebuildReason = rebuild.Reason ?? rollback.Reason,

@@ -78,7 +78,7 @@ internal sealed partial class MembershipChanges(
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
                 LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
                 // The random number that identifies a new cluster.
-                DrawOrigin = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
+                DrawNonce = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
             };
         }
     }

@@ -41,10 +41,10 @@ internal sealed record MembershipView(
     public TimeSpan LedFor { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// Draws the <see cref="ClusterConfiguration.Origin"/> of a new cluster: a random number that distinguishes its
+    /// Draws the <see cref="ClusterConfiguration.Nonce"/> of a new cluster: a random number that distinguishes its
     /// history from that of other clusters.
     /// </summary>
-    public Func<ulong> DrawOrigin { get; init; } = static () => 0;
+    public Func<ulong> DrawNonce { get; init; } = static () => 0;
 
     /// <summary>The members that an upgrade waits for: all but the read replicas that don't respond.</summary>
     public IEnumerable<ConfiguredMember> Awaited =>
@@ -138,7 +138,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             return new MembershipDecision.Propose(next);
         }
 
-        // A new cluster must get its first version from DecideRaise, which also draws its origin.
+        // A new cluster must get its first version from DecideRaise, which also draws its nonce.
         return view.CommonStateVersion < needed || next.StateVersion == ClusterConfiguration.Undecided
             ? RejectTooOld(view, needed)
             : new MembershipDecision.Propose(next.WithStateVersion(needed));
@@ -229,12 +229,12 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         // All members must be able to apply the version. Undecided allows no new format, so it needs no reports.
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
-            // A new cluster draws its origin if its version can store one. An upgraded cluster draws none, because the
+            // A new cluster draws its nonce if its version can store one. An upgraded cluster draws none, because the
             // ids that it has given out must keep their meaning.
-            var drawsOrigin = isNew && version >= ClusterConfiguration.FirstWithOrigin;
-            var origin = drawsOrigin ? NewOrigin(view, raise.PrecedesWrites) : view.Current.Origin;
+            var drawsNonce = isNew && version >= ClusterConfiguration.FirstWithNonce;
+            var nonce = drawsNonce ? NewNonce(view, raise.PrecedesWrites) : view.Current.Nonce;
             return new MembershipDecision.Propose(
-                new ClusterConfiguration(view.Current.Members, version) { Origin = origin }
+                new ClusterConfiguration(view.Current.Members, version) { Nonce = nonce }
             );
         }
 
@@ -245,10 +245,10 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
     /// Draws the random number that identifies a new cluster's history. Its lowest bit records whether it is logged
     /// before the first write, because only then may session tokens include it.
     /// </summary>
-    private static ulong NewOrigin(MembershipView view, bool precedesWrites)
+    private static ulong NewNonce(MembershipView view, bool precedesWrites)
     {
         const ulong precedesWritesBit = 1;
-        return precedesWrites ? view.DrawOrigin() | precedesWritesBit : view.DrawOrigin() & ~precedesWritesBit;
+        return precedesWrites ? view.DrawNonce() | precedesWritesBit : view.DrawNonce() & ~precedesWritesBit;
     }
 
     /// <summary>Rejects a state version, and names the members that can't apply it.</summary>

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <remarks>
 /// Two clusters can have the same id and different histories. For example, A has writes since 10:00, while B and C lose
 /// their disks, start a cluster again, and first write at 12:00. Log indexes and terms repeat in both, but the times of
-/// the first writes differ. So nodes exchange those times, in a <see cref="Lineage"/>, when they connect.
+/// the first writes differ. So nodes exchange those times, in a <see cref="HistorySpan"/>, when they connect.
 /// <para>
 /// The file has a second use. The rows of a young cluster may be in memory only, so after a crash only this file shows
 /// that anything in the log was committed.
@@ -70,23 +70,23 @@ internal sealed class FirstWrite
     /// Describes this node's history for other nodes: the times of its first and last write, and up to which index it
     /// is known to have no write.
     /// </summary>
-    public Lineage LineageAt(AppliedPosition applied) =>
+    public HistorySpan HistorySpanAt(AppliedPosition applied) =>
         _recorded switch
         {
             // This node applied the first write itself.
-            { Term: > 0 } recorded => new Lineage(
+            { Term: > 0 } recorded => new HistorySpan(
                 recorded.Time,
                 applied.Time,
                 EntriesBeforeFirstWrite: recorded.Index - 1
             ),
             // There is no write yet.
-            { Time: 0 } when applied.Time == 0 => new Lineage(
+            { Time: 0 } when applied.Time == 0 => new HistorySpan(
                 FirstWriteTime: 0,
                 LastWriteTime: 0,
                 EntriesBeforeFirstWrite: applied.Index
             ),
             // The first write came inside a snapshot, so its index is unknown.
-            var recorded => new Lineage(recorded.Time, applied.Time),
+            var recorded => new HistorySpan(recorded.Time, applied.Time),
         };
 
     /// <summary>
@@ -98,9 +98,9 @@ internal sealed class FirstWrite
     /// but may not know yet that they are committed.
     /// </remarks>
     /// <param name="other">What the other node knows.</param>
-    public bool LacksWritesOf(Lineage other, AppliedPosition applied)
+    public bool LacksWritesOf(HistorySpan other, AppliedPosition applied)
     {
-        if (!other.HasWrites || LineageAt(applied).HasWrites)
+        if (!other.HasWrites || HistorySpanAt(applied).HasWrites)
         {
             return false;
         }
@@ -111,7 +111,7 @@ internal sealed class FirstWrite
             if (_log.Read(index, index, maximumBytes: 0) is [{ Kind: LogEntryKind.Command, Payload: var entry }])
             {
                 var firstWriteTime = EntryCodec.ReadHeader(entry.Span).Time;
-                return new Lineage(firstWriteTime, LastWriteTime: 0).Contradicts(other);
+                return new HistorySpan(firstWriteTime, LastWriteTime: 0).Contradicts(other);
             }
         }
 

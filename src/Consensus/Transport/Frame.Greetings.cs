@@ -15,11 +15,11 @@ internal static partial class Frame
     /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
     /// <param name="To">The id of the node that it wants to reach.</param>
     /// <param name="StateVersion">The newest entry format that the caller can apply.</param>
-    /// <param name="Lineage">The times of the first and last write of the caller's history, and its id.</param>
+    /// <param name="HistorySpan">The times of the first and last write of the caller's history, and its id.</param>
     /// <param name="LogReport">A committed entry, and how far the caller has seen the other node's log reach.</param>
     /// <remarks>
-    /// The lineage lets two nodes detect that they have different histories. The log report lets the receiver detect
-    /// that its folder was rolled back.
+    /// The history span lets two nodes detect that they have different histories. The log report lets the receiver
+    /// detect that its folder was rolled back.
     /// </remarks>
     public readonly record struct HelloBody(
         ProtocolRange Protocols,
@@ -30,14 +30,14 @@ internal static partial class Frame
         string To,
         long Configuration,
         int StateVersion,
-        Lineage Lineage = default,
+        HistorySpan HistorySpan = default,
         LogReport LogReport = default
     );
 
     /// <summary>The called node's response to a hello.</summary>
     /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
     /// <param name="StateVersion">The newest entry format that it can apply.</param>
-    /// <param name="Lineage">What it knows of its history.</param>
+    /// <param name="HistorySpan">What it knows of its history.</param>
     /// <param name="Time">
     /// Its cluster time (the clock that one wrong machine does not move), if two wall clocks have agreed with it;
     /// otherwise 0.
@@ -47,7 +47,7 @@ internal static partial class Frame
         long Clock,
         ushort Protocol,
         int StateVersion,
-        Lineage Lineage = default,
+        HistorySpan HistorySpan = default,
         long Time = 0,
         LogReport LogReport = default
     );
@@ -66,10 +66,10 @@ internal static partial class Frame
         body.I64(hello.Configuration);
         body.U16(hello.Protocols.Lowest);
         body.U16(checked((ushort)hello.StateVersion));
-        body.I64(hello.Lineage.FirstWriteTime);
-        body.I64(hello.Lineage.LastWriteTime);
-        body.I64(hello.Lineage.EntriesBeforeFirstWrite);
-        foreach (var number in TrailerOf(hello.Lineage, hello.LogReport))
+        body.I64(hello.HistorySpan.FirstWriteTime);
+        body.I64(hello.HistorySpan.LastWriteTime);
+        body.I64(hello.HistorySpan.EntriesBeforeFirstWrite);
+        foreach (var number in TrailerOf(hello.HistorySpan, hello.LogReport))
         {
             body.I64(number);
         }
@@ -109,10 +109,10 @@ internal static partial class Frame
             Configuration = reader.I64(),
             Protocols = new ProtocolRange(reader.U16(), highest),
             StateVersion = reader.U16(),
-            Lineage = ReadLineage(ref reader),
+            HistorySpan = ReadHistorySpan(ref reader),
         };
         var (historyId, report) = ReadTrailer(ref reader);
-        return hello with { Lineage = hello.Lineage with { HistoryId = historyId }, LogReport = report };
+        return hello with { HistorySpan = hello.HistorySpan with { HistoryId = historyId }, LogReport = report };
     }
 
     public static byte[] Welcome(in WelcomeBody welcome) =>
@@ -122,11 +122,11 @@ internal static partial class Frame
                 welcome.Clock,
                 welcome.Protocol,
                 welcome.StateVersion,
-                welcome.Lineage.FirstWriteTime,
-                welcome.Lineage.LastWriteTime,
-                welcome.Lineage.EntriesBeforeFirstWrite,
+                welcome.HistorySpan.FirstWriteTime,
+                welcome.HistorySpan.LastWriteTime,
+                welcome.HistorySpan.EntriesBeforeFirstWrite,
                 welcome.Time,
-                .. TrailerOf(welcome.Lineage, welcome.LogReport),
+                .. TrailerOf(welcome.HistorySpan, welcome.LogReport),
             ]
         );
 
@@ -137,28 +137,30 @@ internal static partial class Frame
             Clock: reader.I64(),
             Protocol: checked((ushort)reader.I64()),
             StateVersion: checked((int)reader.I64()),
-            Lineage: ReadLineage(ref reader),
+            HistorySpan: ReadHistorySpan(ref reader),
             // An older node's welcome ends before this field.
             Time: reader.Remaining > 0 ? reader.I64() : 0
         );
         var (historyId, report) = ReadTrailer(ref reader);
-        return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, LogReport = report };
+        return welcome with { HistorySpan = welcome.HistorySpan with { HistoryId = historyId }, LogReport = report };
     }
 
-    /// <summary>Reads the lineage's three numbers. Protocols up to 7 send none, which gives an empty lineage.</summary>
-    private static Lineage ReadLineage(ref SpanReader reader) =>
-        reader.Remaining >= 3 * sizeof(long) ? new Lineage(reader.I64(), reader.I64(), reader.I64()) : default;
+    /// <summary>
+    /// Reads the history span's three numbers. Protocols up to 7 send none, which gives an empty history span.
+    /// </summary>
+    private static HistorySpan ReadHistorySpan(ref SpanReader reader) =>
+        reader.Remaining >= 3 * sizeof(long) ? new HistorySpan(reader.I64(), reader.I64(), reader.I64()) : default;
 
     /// <summary>
     /// The optional end of both frames: the history's id and the log report; empty if neither is known. Nodes before
     /// version 0.4.0 neither send nor read it.
     /// </summary>
-    private static long[] TrailerOf(Lineage lineage, LogReport report) =>
-        lineage.HistoryId == 0 && report == default
+    private static long[] TrailerOf(HistorySpan span, LogReport report) =>
+        span.HistoryId == 0 && report == default
             ? []
             :
             [
-                unchecked((long)lineage.HistoryId),
+                unchecked((long)span.HistoryId),
                 report.Committed.Term,
                 report.Committed.Index,
                 report.Seen.Term,

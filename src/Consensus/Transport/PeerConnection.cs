@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
 /// <param name="connectLimit">Limits the attempts to connect. All channels to a node share it.</param>
 /// <remarks>
-/// A node's lineage is the times of its history's first and last write. It tells apart two histories with the same
+/// A node's history span is the times of its history's first and last write. It tells apart two histories with the same
 /// cluster id, as after a majority has restarted with empty folders.
 /// </remarks>
 internal sealed partial class PeerConnection(
@@ -87,7 +87,7 @@ internal sealed partial class PeerConnection(
                 pipeline = Volatile.Read(ref _pipeline);
             }
 
-            ThrowIfWouldOverwrite(pipeline.Welcome.Lineage);
+            ThrowIfWouldOverwrite(pipeline.Welcome.HistorySpan);
             if (pipeline.Welcome.Protocol < Frame.FirstWithStreaming)
             {
                 limit += TimeSpan.FromSeconds(frame.Length / AssumedBytesPerSecond);
@@ -285,7 +285,7 @@ internal sealed partial class PeerConnection(
             // The index of the newest configuration that this node knows.
             identity.Configuration(),
             identity.StateVersion,
-            identity.Lineage(),
+            identity.HistorySpan(),
             // The log report: how far this node has seen the other's log reach, by which that detects a rollback.
             identity.LogReportFor(to.Id)
         );
@@ -299,7 +299,7 @@ internal sealed partial class PeerConnection(
         _lastRejection = null;
         host.RecordSuccess(socket.Remote);
         clocks.Observe(to.Id, welcome.Clock, helloSentAt, welcome.Time);
-        identity.OnLogReport?.Invoke(to.Id, welcome.Lineage, welcome.LogReport);
+        identity.OnLogReport?.Invoke(to.Id, welcome.HistorySpan, welcome.LogReport);
         onWelcome(welcome);
     }
 
@@ -332,10 +332,13 @@ internal sealed partial class PeerConnection(
     /// <returns>The connection, if it is usable.</returns>
     private CallPipeline? DropIfStale()
     {
-        // This node's first write may have come since the handshake, and shown that the two histories (lineages)
-        // differ. The next hello reports that, and is rejected.
+        // This node's first write may have come since the handshake, and shown that the two histories differ. The next
+        // hello reports that, and is rejected.
         var pipeline = Volatile.Read(ref _pipeline);
-        if (pipeline is null || !(pipeline.IsClosed || pipeline.Welcome.Lineage.Contradicts(identity.Lineage())))
+        if (
+            pipeline is null
+            || !(pipeline.IsClosed || pipeline.Welcome.HistorySpan.Contradicts(identity.HistorySpan()))
+        )
         {
             return pipeline;
         }
@@ -350,7 +353,7 @@ internal sealed partial class PeerConnection(
     /// deposed, or leads another history. Indexes and terms repeat across histories, so the other node could not detect
     /// that from the entries.
     /// </summary>
-    private void ThrowIfWouldOverwrite(Lineage other)
+    private void ThrowIfWouldOverwrite(HistorySpan other)
     {
         var isFromLeader = channel is PeerChannel.Entries or PeerChannel.Heartbeats or PeerChannel.Snapshots;
         if (!isFromLeader || !identity.LacksWritesOf(other))

@@ -16,16 +16,16 @@ internal readonly record struct PeerIdentity(
 )
 {
     /// <summary>
-    /// Returns this node's lineage: the times of its history's first and last write. They distinguish two histories
-    /// with the same cluster id, as when a majority has restarted with empty folders.
+    /// Returns this node's history span: the times of its history's first and last write. They distinguish two
+    /// histories with the same cluster id, as when a majority has restarted with empty folders.
     /// </summary>
-    public Func<Lineage> Lineage { get; init; } = static () => default;
+    public Func<HistorySpan> HistorySpan { get; init; } = static () => default;
 
     /// <summary>
-    /// Whether a node with that lineage has committed writes that this node's log lacks. This node must then send it no
-    /// entries or snapshots.
+    /// Whether a node with that history span has committed writes that this node's log lacks. This node must then send
+    /// it no entries or snapshots.
     /// </summary>
-    public Func<Lineage, bool> LacksWritesOf { get; init; } = static _ => false;
+    public Func<HistorySpan, bool> LacksWritesOf { get; init; } = static _ => false;
 
     /// <summary>
     /// Returns the log report for the named node: how far this node has seen its log reach. From it, that node can
@@ -33,11 +33,11 @@ internal readonly record struct PeerIdentity(
     /// </summary>
     public Func<string, LogReport> LogReportFor { get; init; } = static _ => default;
 
-    /// <summary>Called with another node's name, its lineage, and its log report about this node's log.</summary>
-    public Action<string, Lineage, LogReport>? OnLogReport { get; init; }
+    /// <summary>Called with another node's name, its history span, and its log report about this node's log.</summary>
+    public Action<string, HistorySpan, LogReport>? OnLogReport { get; init; }
 
     /// <summary>
-    /// Called with the lineage of a node whose snapshot is about to be installed, so that this node adopts it.
+    /// Called with the history span of a node whose snapshot is about to be installed, so that this node adopts it.
     /// </summary>
-    public Action<Lineage>? AdoptLineage { get; init; }
+    public Action<HistorySpan>? AdoptHistorySpan { get; init; }
 }

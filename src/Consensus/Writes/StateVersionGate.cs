@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <summary>
 /// Delays an entry of a new format until all members can apply it, by raising the cluster's state version (the newest
 /// format that may be proposed) first. It also gives a new cluster the newest version that all its members support, and
-/// with it the origin: a random number that distinguishes the cluster's history from others.
+/// with it the nonce: a random number that distinguishes the cluster's history from others.
 /// </summary>
 /// <remarks>
 /// In a running cluster, the first write of a newer format raises the version (<see cref="AllowAsync"/>). A new cluster
@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// 3. IsUndecided   If a member has not reported its version yet, the log records that. Writes pass meanwhile.
 /// 4.               Once all have reported, whoever leads then sets the version.
 /// </code>
-/// Session tokens may include the origin only if it is in the log before every write. So a node's first write waits for
+/// Session tokens may include the nonce only if it is in the log before every write. So a node's first write waits for
 /// these steps (<see cref="AllowFirstWriteAsync"/>), and the request for a version says whether any write has passed.
 /// <c>leads</c> says whether this node leads and has committed in its term. <c>revision</c> is the last applied one,
 /// and so 0 before the first write.
@@ -106,7 +106,7 @@ internal sealed class StateVersionGate(
             {
                 // Stop at the version of the release that created the cluster, so that a downgrade stays possible.
                 MaximumIfNew = options.BegunWith,
-                // Session tokens may include the origin only if it is in the log before every write.
+                // Session tokens may include the nonce only if it is in the log before every write.
                 PrecedesWrites = await HasNoWritesAsync(cancellation),
             };
             var response = await ChangeConfiguration(raise, cancellation);
@@ -181,7 +181,7 @@ internal sealed class StateVersionGate(
         ChangeConfiguration(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
 
     /// <summary>
-    /// Runs before a node's first write, so that a new cluster gets its state version and its origin before any write.
+    /// Runs before a node's first write, so that a new cluster gets its state version and its nonce before any write.
     /// </summary>
     /// <returns>False when this node does not lead, or the time is up.</returns>
     private async ValueTask<bool> AllowFirstWriteAsync(CancellationToken cancellation)

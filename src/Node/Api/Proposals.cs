@@ -243,7 +243,7 @@ internal static class Proposals
         Deadline deadline
     ) =>
         request.Node.Consensus.ProposeAsync(
-            Frame(key, request.Options, transaction),
+            Envelop(key, request.Options, transaction),
             request.Options.Durability,
             deadline.Token,
             deferred
@@ -265,15 +265,15 @@ internal static class Proposals
         new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
 
     /// <summary>Wraps a transaction with the idempotency key and the fences, if there are any.</summary>
-    public static ReadOnlyMemory<byte> Frame(
+    public static ReadOnlyMemory<byte> Envelop(
         IdempotencyOptions? key,
         CallerOptions options,
         ReadOnlyMemory<byte> transaction
-    ) => key is null && options.Fences.IsEmpty ? transaction : EncodeFramed(key, options.Fences, transaction.Span);
+    ) => key is null && options.Fences.IsEmpty ? transaction : EncodeInEnvelope(key, options.Fences, transaction.Span);
 
-    private static byte[] EncodeFramed(
+    private static byte[] EncodeInEnvelope(
         IdempotencyOptions? key,
         ImmutableArray<Fence> fences,
         ReadOnlySpan<byte> transaction
-    ) => EntryCodec.EncodeFramed(key, fences.AsSpan(), transaction);
+    ) => EntryCodec.EncodeInEnvelope(key, fences.AsSpan(), transaction);
 }

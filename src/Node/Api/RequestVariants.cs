@@ -30,7 +30,7 @@ internal static class RequestVariants
     {
         if (KeyOf(request) is { } key)
         {
-            var empty = EntryCodec.EncodeFramed(key, [], EntryCodec.EncodeTransaction(Transaction.Of()));
+            var empty = EntryCodec.EncodeInEnvelope(key, [], EntryCodec.EncodeTransaction(Transaction.Of()));
             _ = await request.Node.Consensus.ProposeAsync(empty, Durability.Quorum, deadline.Token);
         }
     }

@@ -61,7 +61,7 @@ internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservat
         var (node, options, transaction) = (request.Node, request.Options, examined.Plan.Transaction);
         return examined.IsLarge
             ? node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
-            : node.WriteThrottle.ProposeAsync(request, Proposals.Frame(key, options, transaction), deadline);
+            : node.WriteThrottle.ProposeAsync(request, Proposals.Envelop(key, options, transaction), deadline);
     }
 
     public void Dispose() => space?.Dispose();

@@ -171,9 +171,9 @@ internal sealed class WriteMemoryLimits
                 return stopped;
             }
 
-            var framed = Proposals.Frame(key, options, transaction);
+            var enveloped = Proposals.Envelop(key, options, transaction);
             // Conclude adds the rows that the steps have removed to the result.
-            return steps.Conclude(await node.Consensus.ProposeAsync(framed, options.Durability, cancellation));
+            return steps.Conclude(await node.Consensus.ProposeAsync(enveloped, options.Durability, cancellation));
         }
         finally
         {

@@ -111,7 +111,7 @@ internal static class WriteWorkLimits
     /// Charges a caller with limits for the rows of a write that <see cref="CheckAsync"/> has not seen. Every proposal
     /// passes here, so that no kind of write is free. It rejects nothing.
     /// </summary>
-    /// <param name="transaction">The transaction, encoded and without a frame.</param>
+    /// <param name="transaction">The transaction, encoded and without an envelope.</param>
     /// <param name="deadline">When the measurement ends at the latest.</param>
     public static ValueTask ChargeAsync(RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline)
     {

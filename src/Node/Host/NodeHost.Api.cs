@@ -117,7 +117,7 @@ internal sealed partial class NodeHost
             Accounts = new CallerAccounts(CallerAccounts.CapacityFor(budgets.Plan.Heap), time),
 
             Browsers = BrowserGuard.Of(options, () => consensus.Status.Members.Select(member => member.Member.Url)),
-            Origins = AllowedOrigins.Of(options),
+            WebOrigins = AllowedOrigins.Of(options),
             Diagnosis = diagnosis ?? new NodeDiagnosis(time),
             Time = time,
             Log = log,

@@ -67,7 +67,7 @@ internal sealed class Dispatcher(HttpServices api)
     {
         // Three steps precede the routing.
         // 1. Add the CORS headers, and recognize a WebSocket handshake. A rejection depends on both.
-        api.Origins?.Admit(call.Http);
+        api.WebOrigins?.Admit(call.Http);
         call.IsSocket = api.WebSockets.Recognize(call);
 
         // 2. Reserve a slot, because even a rejection can keep its connection busy.
@@ -81,7 +81,7 @@ internal sealed class Dispatcher(HttpServices api)
             return call.RejectAsync(rejection);
         }
 
-        return api.Origins is not null && AllowedOrigins.IsPreflight(call.Request)
+        return api.WebOrigins is not null && AllowedOrigins.IsPreflight(call.Request)
             ? AllowedOrigins.RespondWithPreflightAsync(call)
             : Routes.RespondAsync(call);
     }

@@ -29,7 +29,7 @@ internal sealed class HttpServices : NodeServices
     public BrowserGuard? Browsers { get; init; }
 
     /// <summary>The other web origins whose pages may call this node (CORS); null for none.</summary>
-    public AllowedOrigins? Origins { get; init; }
+    public AllowedOrigins? WebOrigins { get; init; }
 
     /// <summary>The features of this node, in the order in which they start.</summary>
     public required IFeature[] Features { get; init; }

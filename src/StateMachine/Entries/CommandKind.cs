@@ -11,10 +11,10 @@ public enum CommandKind : byte
     Transaction = 4,
 
     /// <summary>A wrapper that adds an idempotency key or fences to another kind.</summary>
-    Framed = 5,
+    Enveloped = 5,
 
     /// <summary>
-    /// A wrapper that names the later entry format which the wrapped transaction, framed or not, requires.
+    /// A wrapper that names the later entry format which the wrapped transaction, enveloped or not, requires.
     /// </summary>
     Later = 6,
 

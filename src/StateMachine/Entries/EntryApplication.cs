@@ -93,8 +93,8 @@ internal sealed partial class EntryApplication
             _rows.Begin(isLast: i == outcomes.Length - 1);
             // Retain keeps the rows in an outcome until the response is sent: in memory, or in a file if they are many.
             outcomes[i] = _rows.Retain(
-                transaction.Frame is { } frame
-                    ? RunFramed(ref position, transaction, frame)
+                transaction.Envelope is { } envelope
+                    ? RunInEnvelope(ref position, transaction, envelope)
                     : Run(ref position, transaction, fences: [])
             );
             ClearAbandonedEntries(ref position);
@@ -120,21 +120,25 @@ internal sealed partial class EntryApplication
         return position;
     }
 
-    /// <summary>Runs a transaction that has a frame: an idempotency key, the fences of locks, or both.</summary>
-    private Outcome RunFramed(ref AppliedPosition position, in TransactionView transaction, TransactionFrame frame)
+    /// <summary>Runs a transaction that has an envelope: an idempotency key, the fences of locks, or both.</summary>
+    private Outcome RunInEnvelope(
+        ref AppliedPosition position,
+        in TransactionView transaction,
+        TransactionEnvelope envelope
+    )
     {
         // A retry gets the stored outcome of the first attempt. A different request under the same idempotency key is
         // rejected.
-        if (frame.Key is { } requestKey && _storedOutcomes.Find(requestKey, position.Time) is { } stored)
+        if (envelope.Key is { } requestKey && _storedOutcomes.Find(requestKey, position.Time) is { } stored)
         {
             return stored.RequestHash == requestKey.RequestHash
                 ? new Outcome.Replayed(position.Revision, stored.Outcome)
                 : new Outcome.KeyReused(position.Revision);
         }
 
-        var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
+        var outcome = FindStaleFence(position, envelope) ?? Run(ref position, transaction, envelope.Fences.AsSpan());
         var isTemporary = outcome is Outcome.Failed failed && failed.Kind.IsTemporary();
-        if (frame.Key is { } keyToStore && !isTemporary)
+        if (envelope.Key is { } keyToStore && !isTemporary)
         {
             _storedOutcomes.Store(keyToStore, position.Time, outcome);
         }
@@ -145,7 +149,7 @@ internal sealed partial class EntryApplication
     /// <summary>
     /// Returns the rejection for the first fence that is not its lock's current one; null if all are current.
     /// </summary>
-    private Outcome.Fenced? FindStaleFence(in AppliedPosition position, TransactionFrame frame)
+    private Outcome.Fenced? FindStaleFence(in AppliedPosition position, TransactionEnvelope envelope)
     {
 #if CHAOS
         if (Mutant.Is(Mutant.IgnoreFence))
@@ -154,7 +158,7 @@ internal sealed partial class EntryApplication
         }
 
 #endif
-        foreach (var fence in frame.Fences)
+        foreach (var fence in envelope.Fences)
         {
             var currentFence = TransactionEvaluation.CurrentFence(new Overlay(_rows, position), fence.Lock);
             if (currentFence != fence.Number)

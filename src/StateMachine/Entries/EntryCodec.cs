@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine;
 /// entry       = format:u8, request id:16 bytes (big-endian), time:i64 (µs since 1970), count:u16, transaction × count
 /// transaction = length:u32 (of what follows), command, or in format 2 also:
 ///   several operations (4) = kind:u8, see <see cref="TransactionCodec"/>
-///   framed (5)             = kind:u8, see <see cref="TransactionFrame"/>, then kind:u8 of what is framed and its rest
+///   enveloped (5)          = kind:u8, see <see cref="TransactionEnvelope"/>, then the inner kind:u8 and its rest
 /// and in a later format:
 ///   later (6)              = kind:u8, the oldest format that has what follows:u8,
 ///                            then kind:u8 of another one and its rest
@@ -119,17 +119,17 @@ public static class EntryCodec
         return WithLength(writer);
     }
 
-    /// <summary>Wraps an encoded transaction in a frame with an idempotency key and fences.</summary>
+    /// <summary>Wraps an encoded transaction in an envelope with an idempotency key and fences.</summary>
     /// <param name="key">The idempotency key under which the outcome is stored; null for none.</param>
     /// <param name="fences">The locks that the writer holds; at most 255.</param>
     /// <param name="encodedTransaction">
     /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
     /// </param>
-    /// <returns>The framed transaction with its length in front, exactly sized.</returns>
+    /// <returns>The enveloped transaction with its length in front, exactly sized.</returns>
     /// <exception cref="ExpectationException">
-    /// Something is beyond a limit, or the transaction is framed already.
+    /// Something is beyond a limit, or the transaction is enveloped already.
     /// </exception>
-    public static byte[] EncodeFramed(
+    public static byte[] EncodeInEnvelope(
         IdempotencyOptions? key,
         ReadOnlySpan<Fence> fences,
         ReadOnlySpan<byte> encodedTransaction
@@ -140,14 +140,17 @@ public static class EntryCodec
         var inner = encodedTransaction[LengthPrefix..];
         if (KindOf(encodedTransaction) == CommandKind.Later)
         {
-            // The "later" prefix moves in front of the frame, because FormatOf looks only at the first kind.
+            // The "later" prefix moves in front of the envelope, because FormatOf looks only at the first kind.
             writer.Bytes(inner[..LengthOfLater]);
             inner = inner[LengthOfLater..];
         }
 
-        Expect.That((CommandKind)inner[0] != CommandKind.Framed, "a frame is around a transaction, not a frame");
-        writer.U8((byte)CommandKind.Framed);
-        TransactionFrame.Write(writer, key, fences);
+        Expect.That(
+            (CommandKind)inner[0] != CommandKind.Enveloped,
+            "an envelope is around a transaction, not an envelope"
+        );
+        writer.U8((byte)CommandKind.Enveloped);
+        TransactionEnvelope.Write(writer, key, fences);
         writer.Bytes(inner);
         return WithLength(writer);
     }

@@ -80,7 +80,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     public long Bytes { get; private set; }
 
     /// <summary>What a transaction costs at most, whatever the rows are.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, enveloped or not.</param>
     public static long MaxCostOf(ReadOnlyMemory<byte> transaction)
     {
         var read = EntryReader.ReadInPlace(transaction);

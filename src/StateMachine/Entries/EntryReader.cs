@@ -39,7 +39,7 @@ public ref struct EntryReader
     }
 
     /// <summary>Reads an encoded transaction that is not part of an entry.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, framed or not.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, enveloped or not.</param>
     /// <exception cref="ExpectationException">It is malformed.</exception>
     public static TransactionView ReadStandalone(ReadOnlySpan<byte> transaction)
     {
@@ -59,28 +59,28 @@ public ref struct EntryReader
         var length = entry.U32("transaction length");
         var reader = entry.Narrow(length, "transaction");
         var kind = EntryCodec.ReadKind(ref reader, format);
-        TransactionFrame? frame = null;
-        // A frame wraps a transaction with its idempotency key and its fences.
-        if (kind == CommandKind.Framed)
+        TransactionEnvelope? envelope = null;
+        // An envelope wraps a transaction with its idempotency key and its fences.
+        if (kind == CommandKind.Enveloped)
         {
-            frame = TransactionFrame.Read(ref reader);
+            envelope = TransactionEnvelope.Read(ref reader);
             kind = (CommandKind)reader.U8("framed command kind");
         }
 
         return kind switch
         {
-            CommandKind.Transaction => new TransactionView(TransactionCodec.Read(ref reader), frame),
+            CommandKind.Transaction => new TransactionView(TransactionCodec.Read(ref reader), envelope),
             CommandKind.Clear when format >= EntryFormats.OfClearings => new TransactionView(
                 ClearingCodec.Read(ref reader),
-                frame
+                envelope
             ),
-            _ => ReadCommand(ref reader, kind, frame),
+            _ => ReadCommand(ref reader, kind, envelope),
         };
     }
 
     /// <summary>
-    /// Reads the next put or delete that has no frame, so that its row can be prefetched; false if there is none. Skips
-    /// all other transactions, because decoding them allocates.
+    /// Reads the next put or delete that has no envelope, so that its row can be prefetched; false if there is none.
+    /// Skips all other transactions, because decoding them allocates.
     /// </summary>
     internal bool NextSingleRowWrite(out TransactionView write)
     {
@@ -108,36 +108,36 @@ public ref struct EntryReader
     private static TransactionView ReadCommand(
         scoped ref SpanReader reader,
         CommandKind kind,
-        TransactionFrame? frame
+        TransactionEnvelope? envelope
     ) =>
         kind switch
         {
-            CommandKind.Put => ReadPut(ref reader, frame),
-            CommandKind.Delete => ReadDelete(ref reader, frame),
-            CommandKind.DeleteRange => ReadDeleteRange(ref reader, frame),
+            CommandKind.Put => ReadPut(ref reader, envelope),
+            CommandKind.Delete => ReadDelete(ref reader, envelope),
+            CommandKind.DeleteRange => ReadDeleteRange(ref reader, envelope),
             _ => Unknown(ref reader),
         };
 
-    private static TransactionView ReadPut(scoped ref SpanReader reader, TransactionFrame? frame)
+    private static TransactionView ReadPut(scoped ref SpanReader reader, TransactionEnvelope? envelope)
     {
         var table = reader.ReadTableBytes();
         var when = ReadPrecondition(ref reader);
         var key = reader.Key("key");
         RequireKey(ref reader, key);
         var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
-        return new TransactionView(CommandKind.Put, table, when, key, contentType, reader.Rest(), frame);
+        return new TransactionView(CommandKind.Put, table, when, key, contentType, reader.Rest(), envelope);
     }
 
-    private static TransactionView ReadDelete(scoped ref SpanReader reader, TransactionFrame? frame)
+    private static TransactionView ReadDelete(scoped ref SpanReader reader, TransactionEnvelope? envelope)
     {
         var table = reader.ReadTableBytes();
         var when = ReadPrecondition(ref reader);
         var key = reader.Rest();
         RequireKey(ref reader, key);
-        return new TransactionView(CommandKind.Delete, table, when, key, contentType: default, tail: default, frame);
+        return new TransactionView(CommandKind.Delete, table, when, key, contentType: default, tail: default, envelope);
     }
 
-    private static TransactionView ReadDeleteRange(scoped ref SpanReader reader, TransactionFrame? frame)
+    private static TransactionView ReadDeleteRange(scoped ref SpanReader reader, TransactionEnvelope? envelope)
     {
         var table = reader.ReadTableBytes();
         var start = reader.Key("start");
@@ -151,7 +151,7 @@ public ref struct EntryReader
             key: start,
             contentType: default,
             tail: end,
-            frame
+            envelope
         );
     }
 

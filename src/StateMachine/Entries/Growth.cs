@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 /// <remarks>
 /// An encoded transaction is a single command (a put, a delete or a range delete), a general transaction with branches,
-/// or a clearing, which removes a whole range at once. Its frame, with the idempotency key and the fences, is added
+/// or a clearing, which removes a whole range at once. Its envelope, with the idempotency key and the fences, is added
 /// later. A transaction runs its branch <c>Then</c> or <c>Else</c>, and <c>Choose</c> nests a further pair. Which of
 /// them runs is not known yet, so these methods assume the worst.
 /// </remarks>
@@ -15,12 +15,12 @@ public static class Growth
     /// Whether a transaction may create or rewrite rows: either branch puts, patches, adds, or creates a lease or a
     /// lock.
     /// </summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
-    /// <exception cref="ExpectationException">It is framed, or not a transaction.</exception>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
+    /// <exception cref="ExpectationException">It is enveloped, or not a transaction.</exception>
     public static bool MayGrow(ReadOnlySpan<byte> transaction)
     {
         var view = EntryReader.ReadStandalone(transaction);
-        Expect.That(view.Frame is null, "whether a transaction grows is asked before it is framed");
+        Expect.That(view.Envelope is null, "whether a transaction grows is asked before it gets an envelope");
         return view.Kind == CommandKind.Put || OperationsOf(view).Any(Grows);
     }
 
@@ -39,7 +39,7 @@ public static class Growth
                 );
 
     /// <summary>The writes of a transaction that have a time to live, and so may make a lease.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     public static IEnumerable<Operation> WritesWithTtl(ReadOnlySpan<byte> transaction) =>
         OperationsOf(EntryReader.ReadStandalone(transaction))
             .Where(static write =>
@@ -50,7 +50,7 @@ public static class Growth
             );
 
     /// <summary>Whether a transaction is a single put or delete, without a lease. This decodes nothing else.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     public static bool IsPlain(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
@@ -73,7 +73,7 @@ public static class Growth
         };
 
     /// <summary>Returns the operation if the transaction only ends leases; otherwise null.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     public static Operation.EndLeases? AsEndLeases(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");

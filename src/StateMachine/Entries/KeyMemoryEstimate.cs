@@ -13,7 +13,7 @@ public static class KeyMemoryEstimate
     /// Estimates the memory that the keys of a transaction need on each node: the keys of the rows that it removes, and
     /// its long keys, which are those beyond <see cref="FieldLimits.MaximumKeyLength"/>.
     /// </summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     /// <param name="store">The rows; null to count only the long keys.</param>
     /// <param name="leases">This node's estimates for leases; null to ignore leases.</param>
     /// <param name="maxBytes">The limit at which to stop counting the memory for removals.</param>
@@ -61,7 +61,7 @@ public static class KeyMemoryEstimate
     /// Whether the keys of a transaction's ranges, and of the leases that it ends, need more than
     /// <paramref name="maxBytes"/> bytes of memory.
     /// </summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     public static bool RemovesMoreThan(ReadOnlyMemory<byte> transaction, IStateMachine store, long maxBytes)
     {
         // The estimate counts only ranges here. The rows of leases that end are counted below.

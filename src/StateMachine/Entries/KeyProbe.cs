@@ -15,7 +15,7 @@ public static class KeyProbe
         new Transaction([new TableRequirement(SystemTables.Tables, long.MaxValue)], If: [], Then: [], Else: [])
     );
 
-    public static byte[] Encode(IdempotencyOptions key) => EntryCodec.EncodeFramed(key, [], _transaction);
+    public static byte[] Encode(IdempotencyOptions key) => EntryCodec.EncodeInEnvelope(key, [], _transaction);
 
     /// <summary>The idempotency key of an encoded transaction; null if it has none.</summary>
     public static IdempotencyOptions? KeyOf(ReadOnlySpan<byte> transaction)
@@ -28,6 +28,8 @@ public static class KeyProbe
         }
 
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        return EntryCodec.ReadKind(ref reader) == CommandKind.Framed ? TransactionFrame.Read(ref reader).Key : null;
+        return EntryCodec.ReadKind(ref reader) == CommandKind.Enveloped
+            ? TransactionEnvelope.Read(ref reader).Key
+            : null;
     }
 }

@@ -18,7 +18,7 @@ public readonly record struct RowGrowth(string Table, ReadOnlyMemory<byte> Key, 
     private const int GuardOverhead = 32;
 
     /// <summary>The growth of each row that a transaction may write, in either branch.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     public static IEnumerable<RowGrowth> Of(ReadOnlySpan<byte> transaction) =>
         Of(Growth.OperationsOf(EntryReader.ReadStandalone(transaction)));
 

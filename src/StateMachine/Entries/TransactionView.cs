@@ -20,7 +20,7 @@ public readonly ref struct TransactionView
         ReadOnlySpan<byte> key,
         ReadOnlySpan<byte> contentType,
         ReadOnlySpan<byte> tail,
-        TransactionFrame? frame
+        TransactionEnvelope? envelope
     )
     {
         Kind = kind;
@@ -29,28 +29,30 @@ public readonly ref struct TransactionView
         _key = key;
         ContentType = contentType;
         _tail = tail;
-        Frame = frame;
+        Envelope = envelope;
     }
 
-    internal TransactionView(Transaction transaction, TransactionFrame? frame)
+    internal TransactionView(Transaction transaction, TransactionEnvelope? envelope)
     {
         Kind = CommandKind.Transaction;
         Transaction = transaction;
-        Frame = frame;
+        Envelope = envelope;
     }
 
-    internal TransactionView(Clearing clearing, TransactionFrame? frame)
+    internal TransactionView(Clearing clearing, TransactionEnvelope? envelope)
     {
         Kind = CommandKind.Clear;
         Clearing = clearing;
-        Frame = frame;
+        Envelope = envelope;
     }
 
-    /// <summary>The kind of transaction. For one that is wrapped in a <see cref="Frame"/>, the inner kind.</summary>
+    /// <summary>
+    /// The kind of transaction. For one that is wrapped in an <see cref="Envelope"/>, the inner kind.
+    /// </summary>
     public CommandKind Kind { get; }
 
     /// <summary>The idempotency key and the fences that wrap the transaction; null if there are none.</summary>
-    public TransactionFrame? Frame { get; }
+    public TransactionEnvelope? Envelope { get; }
 
     /// <summary>The decoded transaction, which outlives the entry; null for other kinds.</summary>
     public Transaction? Transaction { get; }

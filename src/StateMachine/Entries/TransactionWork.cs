@@ -75,7 +75,7 @@ public sealed class TransactionWork(IRowReader rows)
     public long ChangedBytes { get; private set; }
 
     /// <summary>Decodes a transaction; null for a single put or delete, and for the removal of a range.</summary>
-    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
     public static Transaction? Decode(ReadOnlySpan<byte> transaction) =>
         EntryReader.ReadStandalone(transaction).Transaction;
 

@@ -16,17 +16,17 @@ public sealed class HistoryReplay : IDisposable
     // A replay serves no reads, so its memory should not grow with the rows that it writes.
     private static readonly RowStoreOptions _options = new() { WrittenRowBytes = 8 << 20 };
 
-    private readonly Generation _generation;
+    private readonly StoreInstance _instance;
     private readonly RecordedApplication _application;
     private readonly ProgressReplay _progress;
     private bool _isScratchCopy;
 
-    private HistoryReplay(Generation generation)
+    private HistoryReplay(StoreInstance instance)
     {
-        _generation = generation;
-        _application = new RecordedApplication(generation.Changes);
-        _progress = new ProgressReplay(generation.Changes);
-        Position = generation.Start;
+        _instance = instance;
+        _application = new RecordedApplication(instance.Changes);
+        _progress = new ProgressReplay(instance.Changes);
+        Position = instance.Start;
     }
 
     /// <summary>The position reached so far.</summary>
@@ -35,7 +35,7 @@ public sealed class HistoryReplay : IDisposable
     /// <summary>Opens the store in a folder.</summary>
     /// <exception cref="StorageException">It can't be used, or is damaged.</exception>
     public static HistoryReplay Open(string folder) =>
-        new(Generation.Open(Path.GetFullPath(folder), _options, OpenMode.Existing));
+        new(StoreInstance.Open(Path.GetFullPath(folder), _options, OpenMode.Existing));
 
     /// <summary>
     /// Opens a copy of the store at its current position, to try out transactions that this store must not get. The
@@ -44,9 +44,9 @@ public sealed class HistoryReplay : IDisposable
     /// <exception cref="StorageException">The disk failed.</exception>
     public HistoryReplay OpenScratchCopy()
     {
-        var folder = Path.Combine(_generation.Database.Folder, "scratch");
+        var folder = Path.Combine(_instance.Database.Folder, "scratch");
         Flush();
-        StoreCheckpoint.Create(_generation.Database, folder);
+        StoreCheckpoint.Create(_instance.Database, folder);
         var copy = Open(folder);
         copy._isScratchCopy = true;
         return copy;
@@ -61,7 +61,7 @@ public sealed class HistoryReplay : IDisposable
         _application.BeginAfterGap(Position, revision);
         Span<byte> note = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(note, revision);
-        _generation.Changes.WriteNote(Notes.SkippedTo, note);
+        _instance.Changes.WriteNote(Notes.SkippedTo, note);
         Complete();
         Flush();
     }
@@ -146,7 +146,7 @@ public sealed class HistoryReplay : IDisposable
             return;
         }
 
-        var records = _generation.Outcomes;
+        var records = _instance.Outcomes;
         var key = outcome.Key.ToArray();
         if (records.Find(key) is { } existing)
         {
@@ -181,9 +181,9 @@ public sealed class HistoryReplay : IDisposable
                 : first.Key.Span.SequenceCompareTo(record.Key) > 0;
         }
 
-        while (_generation.Outcomes.Oldest() is { } oldest && IsBeforeFirstRetained(oldest))
+        while (_instance.Outcomes.Oldest() is { } oldest && IsBeforeFirstRetained(oldest))
         {
-            _generation.Outcomes.Forget(oldest);
+            _instance.Outcomes.Forget(oldest);
             Commit(Position);
         }
     }
@@ -216,7 +216,7 @@ public sealed class HistoryReplay : IDisposable
             );
         }
 
-        _generation.Changes.RaiseFloor(floor);
+        _instance.Changes.RaiseFloor(floor);
         Commit(position);
         _progress.End();
     }
@@ -234,17 +234,17 @@ public sealed class HistoryReplay : IDisposable
 
     /// <summary>Makes all that was replayed durable.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void Flush() => _generation.Database.Flush();
+    public void Flush() => _instance.Database.Flush();
 
     /// <summary>
     /// Closes the store; without <see cref="Flush"/> it may be behind <see cref="Position"/>.
     /// </summary>
     public void Dispose()
     {
-        _generation.Dispose();
+        _instance.Dispose();
         if (_isScratchCopy)
         {
-            Directory.Delete(_generation.Database.Folder, recursive: true);
+            Directory.Delete(_instance.Database.Folder, recursive: true);
         }
     }
 
@@ -256,12 +256,12 @@ public sealed class HistoryReplay : IDisposable
     {
         try
         {
-            _generation.Commit(position);
+            _instance.Commit(position);
             Position = position;
         }
         finally
         {
-            _generation.Clear();
+            _instance.Clear();
         }
     }
 }

@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// index counts a range without reading its rows. It consists of runs: sorted lists of the keys that a span of
 /// revisions has added or removed.
 /// <para>
-/// <c>_generation</c> is the open database with its index (<c>Counts</c>); installing a snapshot from another node
+/// <c>_instance</c> is the open database with its index (<c>Counts</c>); installing a snapshot from another node
 /// replaces it. <c>_view</c> is the newest read view, a reference-counted RocksDB snapshot, and is replaced under
 /// <c>_viewLock</c>.
 /// </para>
@@ -29,25 +29,24 @@ public sealed partial class RowStore
     {
         lock (_indexing)
         {
-            var (generation, view) = EnterNewest();
+            var (instance, view) = EnterNewest();
             if (view is null)
             {
                 return 0;
             }
 
-            // The work is useless once a snapshot has replaced the generation.
-            bool ShouldStop() =>
-                _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
+            // The work is useless once a snapshot has replaced the instance.
+            bool ShouldStop() => _isClosing || stop.IsCancellationRequested || instance != Volatile.Read(ref _instance);
             try
             {
-                var hasWritten = generation.Counts.CatchUp(view, minRevision, ShouldStop);
+                var hasWritten = instance.Counts.CatchUp(view, minRevision, ShouldStop);
                 if (hasWritten && !ShouldStop())
                 {
                     // Publish a new view. Otherwise readers of an idle store would not see the new runs.
                     RenewView();
                 }
 
-                return generation.Counts.End;
+                return instance.Counts.End;
             }
             finally
             {
@@ -57,16 +56,16 @@ public sealed partial class RowStore
     }
 
     /// <summary>
-    /// Returns the current generation and a reference to its newest view, which the caller must release with
-    /// <c>Leave</c>. The view is null while the store closes, or while a new generation has no view yet.
+    /// Returns the current instance and a reference to its newest view, which the caller must release with
+    /// <c>Leave</c>. The view is null while the store closes, or while a new instance has no view yet.
     /// </summary>
-    private (Generation Generation, ReadView? View) EnterNewest()
+    private (StoreInstance Instance, ReadView? View) EnterNewest()
     {
         lock (_viewLock)
         {
-            var generation = Volatile.Read(ref _generation);
-            var isOpen = !_isClosing && generation.Database == _view.Database && _view.TryEnter();
-            return (generation, isOpen ? _view : null);
+            var instance = Volatile.Read(ref _instance);
+            var isOpen = !_isClosing && instance.Database == _view.Database && _view.TryEnter();
+            return (instance, isOpen ? _view : null);
         }
     }
 

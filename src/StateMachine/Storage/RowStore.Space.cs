@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </list>
 /// <para>
 /// A view is a RocksDB snapshot, and new readers share the newest one, <c>_view</c>. A rewrite keeps whatever an open
-/// view shows. <c>_generation</c> is the open database with its state, and is replaced when the node installs a
+/// view shows. <c>_instance</c> is the open database with its state, and is replaced when the node installs a
 /// snapshot from another node. <c>_filesLock</c> keeps that from happening while files are being created.
 /// <c>OnDatabase</c> runs a function while the current database can't close. <c>_applyLock</c> is held while an entry
 /// is applied, and <c>_indexing</c> while the index for counting rows is written.
@@ -26,12 +26,12 @@ public sealed partial class RowStore
     private ulong _renewedAt = ulong.MaxValue;
 
     /// <summary>Whether no cleared range has rows left to move into the history.</summary>
-    public bool IsSettled => !_generation.Cleared.Any;
+    public bool IsSettled => !_instance.Cleared.Any;
 
     public bool HasCompactionDebt => OnDatabase(static database => database.Debt.IsHigh);
 
     /// <inheritdoc cref="Database.Rocks"/>
-    internal Rocks.RocksFolder Rocks => _generation.Database.Rocks;
+    internal Rocks.RocksFolder Rocks => _instance.Database.Rocks;
 
     /// <summary>
     /// Moves about <paramref name="max"/> rows of cleared ranges into the history, if that fits into
@@ -80,7 +80,7 @@ public sealed partial class RowStore
             var floor = StoreFormat.ReadFloor(database);
             var lastIndexed = floor > 1 ? IndexCounts(floor, stop) : 0;
             var firstToKeep = Math.Min(floor, lastIndexed + 1);
-            return _sweep.Run(firstToKeep, _generation.Cleared, max, stop);
+            return _sweep.Run(firstToKeep, _instance.Cleared, max, stop);
         });
     }
 
@@ -92,11 +92,11 @@ public sealed partial class RowStore
     public bool Tidy(Func<long> freeSpace)
     {
         ThrowIfBroken();
-        var generation = Volatile.Read(ref _generation);
-        generation.Memory.ReleaseResponses();
+        var instance = Volatile.Read(ref _instance);
+        instance.Memory.ReleaseResponses();
 
         // A sample of the keys that were deleted, from which dense ranges are found.
-        var removed = generation.Changes.Removed;
+        var removed = instance.Changes.Removed;
         return removed.HasNew && OnDatabase(database => TryRewriteDenseRange(database, removed, freeSpace));
     }
 
@@ -209,7 +209,7 @@ public sealed partial class RowStore
         SpinWait.SpinUntil(() => !_isEntryWaiting, _yieldToEntries);
         lock (_applyLock)
         {
-            if (_disposed || _generation.Cleared.Oldest is not { } oldest)
+            if (_disposed || _instance.Cleared.Oldest is not { } oldest)
             {
                 return false;
             }
@@ -218,7 +218,7 @@ public sealed partial class RowStore
             // they are just deleted. With the floor at 100, a range cleared at 120 is copied, and one cleared at 90 is
             // not.
             var mustCopyVersions =
-                oldest.Revision > _generation.Floor || (keepsVersionsAtFloor && oldest.Revision == _generation.Floor);
+                oldest.Revision > _instance.Floor || (keepsVersionsAtFloor && oldest.Revision == _instance.Floor);
             // The copy waits while space is being freed, or if it would take more than half of the free space.
             var mayCopyVersions = keepsVersionsAtFloor && freeSpace / 2 >= oldest.Bytes;
             if (mustCopyVersions && !mayCopyVersions)
@@ -226,7 +226,7 @@ public sealed partial class RowStore
                 return false;
             }
 
-            _generation.Settle(mustCopyVersions, max, out rows);
+            _instance.Settle(mustCopyVersions, max, out rows);
             return true;
         }
     }

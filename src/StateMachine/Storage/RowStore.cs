@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>
 /// The state machine's store: the replicated rows in one RocksDB folder. RocksDB's write-ahead log is off. After a
 /// crash the store is at the end of some entry, no earlier than <see cref="Persisted"/>, and the Raft log replays the
-/// rest. A <see cref="Generation"/> is the open folder with the objects that apply entries; installing a snapshot
+/// rest. A <see cref="StoreInstance"/> is the open folder with the objects that apply entries; installing a snapshot
 /// replaces it. Readers share a <see cref="ReadView"/>, the RocksDB snapshot that is published after each entry.
 /// </summary>
 /// <remarks>
@@ -25,7 +25,7 @@ public sealed partial class RowStore : IStateMachine
 
     // Held while an entry is applied, and for each background step that moves the rows of a range delete into history.
     private readonly Lock _applyLock = new();
-    private Generation _generation;
+    private StoreInstance _instance;
     private ReadView _view;
 
     // True while an entry waits for _applyLock, so that the background work that also takes it can let the entry go
@@ -38,14 +38,14 @@ public sealed partial class RowStore : IStateMachine
     private long _accessIndex;
     private bool _disposed;
 
-    private RowStore(Generation generation, RowStoreOptions options)
+    private RowStore(StoreInstance instance, RowStoreOptions options)
     {
         _options = options;
-        _generation = generation;
-        _definitionsVersion = generation.Application.LeaderlessChanges;
-        _view = generation.ViewAt(generation.Start);
+        _instance = instance;
+        _definitionsVersion = instance.Application.LeaderlessChanges;
+        _view = instance.ViewAt(instance.Start);
         // The count index, which counts a range without reading its rows, may be behind the rows.
-        if (generation.Counts.End < generation.Start.Revision)
+        if (instance.Counts.End < instance.Start.Revision)
         {
             RequestIndexing();
         }
@@ -78,16 +78,16 @@ public sealed partial class RowStore : IStateMachine
     /// </summary>
     public long AccessIndex => Volatile.Read(ref _accessIndex);
 
-    public bool HasHomes => Volatile.Read(ref _generation).Application.HasHomes;
+    public bool HasHomes => Volatile.Read(ref _instance).Application.HasHomes;
 
-    public int IndexCountOf(string table) => Volatile.Read(ref _generation).Application.IndexCountOf(table);
+    public int IndexCountOf(string table) => Volatile.Read(ref _instance).Application.IndexCountOf(table);
 
     public Indexes.OutdatedEntries? OutdatedEntriesOf(long index) =>
-        Volatile.Read(ref _generation).Application.OutdatedEntriesOf(index);
+        Volatile.Read(ref _instance).Application.OutdatedEntriesOf(index);
 
-    public SiteRevisions SiteRevisions => Volatile.Read(ref _generation).SiteRevisions;
+    public SiteRevisions SiteRevisions => Volatile.Read(ref _instance).SiteRevisions;
 
-    public ConflictCounts Conflicts => Volatile.Read(ref _generation).Application.Conflicts;
+    public ConflictCounts Conflicts => Volatile.Read(ref _instance).Application.Conflicts;
 
     /// <summary>Called on the applying thread after <see cref="DefinitionsVersion"/> has increased.</summary>
     public Action? DefinitionsChanged { private get; set; }
@@ -112,7 +112,7 @@ public sealed partial class RowStore : IStateMachine
     public static RowStore Open(string folder, RowStoreOptions? options = null)
     {
         options ??= new RowStoreOptions();
-        return new RowStore(Generation.Open(Path.GetFullPath(folder), options, OpenMode.OpenOrCreate), options);
+        return new RowStore(StoreInstance.Open(Path.GetFullPath(folder), options, OpenMode.OpenOrCreate), options);
     }
 
     /// <summary>
@@ -166,20 +166,20 @@ public sealed partial class RowStore : IStateMachine
         var before = _view.Position;
 
         // These counters rise when an entry changes the definition of a table without a leader, or a token.
-        var leaderlessChangesBefore = _generation.Application.LeaderlessChanges;
-        var tokenChangesBefore = _generation.Application.TokenChanges;
+        var leaderlessChangesBefore = _instance.Application.LeaderlessChanges;
+        var tokenChangesBefore = _instance.Application.TokenChanges;
         try
         {
-            var after = _generation.Application.Apply(before, index, term, entry, out var outcomes);
+            var after = _instance.Application.Apply(before, index, term, entry, out var outcomes);
             CommitAndPublish(after, tokenChangesBefore);
             RequestIndexingIfDue();
-            if (_generation.Application.LeaderlessChanges != leaderlessChangesBefore)
+            if (_instance.Application.LeaderlessChanges != leaderlessChangesBefore)
             {
                 Interlocked.Increment(ref _definitionsVersion);
                 DefinitionsChanged?.Invoke();
             }
 
-            NotifyLeaseListener(_generation.Application.LeaseEvents);
+            NotifyLeaseListener(_instance.Application.LeaseEvents);
             return outcomes;
         }
         catch (StorageException failure)
@@ -190,16 +190,16 @@ public sealed partial class RowStore : IStateMachine
         finally
         {
             // Reset the buffers of this entry, whether or not it was written.
-            _generation.Clear();
+            _instance.Clear();
         }
     }
 
     /// <summary>Has the count index extended in the background, once enough changes are not indexed.</summary>
     private void RequestIndexingIfDue()
     {
-        if (_generation.Changes.Unindexed >= _options.CountRunChanges)
+        if (_instance.Changes.Unindexed >= _options.CountRunChanges)
         {
-            _generation.Changes.Unindexed = 0;
+            _instance.Changes.Unindexed = 0;
             RequestIndexing();
         }
     }
@@ -215,24 +215,24 @@ public sealed partial class RowStore : IStateMachine
 
             // A higher floor (the oldest readable revision) means that the entry drops history. So first hand the old
             // view to the listener that still needs it.
-            if (_generation.Floor > oldView.Floor && DroppingHistory is { } listener && oldView.TryEnter())
+            if (_instance.Floor > oldView.Floor && DroppingHistory is { } listener && oldView.TryEnter())
             {
                 listener(new RetainedView(oldView));
             }
 
-            _generation.Commit(after);
+            _instance.Commit(after);
 
             // Flush if a token or a table without a leader has changed. Otherwise this node could accept a revoked
             // token after a crash, until it has applied its log again.
-            _generation.FlushAccessChanges();
+            _instance.FlushAccessChanges();
 
             // Raise the index before the view, so that no reader sees changed tokens and still trusts cached ones.
-            if (_generation.Application.TokenChanges != tokenChangesBefore)
+            if (_instance.Application.TokenChanges != tokenChangesBefore)
             {
                 Volatile.Write(ref _accessIndex, after.Index);
             }
 
-            Volatile.Write(ref _view, _generation.ViewAt(after));
+            Volatile.Write(ref _view, _instance.ViewAt(after));
         }
 
         // A view counts its references (TryEnter and Leave). Release the store's own; readers may keep it open.
@@ -281,12 +281,12 @@ public sealed partial class RowStore : IStateMachine
 
     public long MemoryOfFiles => OnDatabase(static database => database.MemoryOfFiles());
 
-    public long MemoryOfGuards => Volatile.Read(ref _generation).Application.MemoryOfGuards;
+    public long MemoryOfGuards => Volatile.Read(ref _instance).Application.MemoryOfGuards;
 
     public StoreStatistics Statistics =>
         OnDatabase(static database => database.GetStatistics()) with
         {
-            UnsettledRanges = _generation.Cleared.Count,
+            UnsettledRanges = _instance.Cleared.Count,
         };
 
     /// <inheritdoc/>
@@ -315,7 +315,7 @@ public sealed partial class RowStore : IStateMachine
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         ThrowIfBroken();
-        var next = Generation.Open(Path.GetFullPath(folder), _options, OpenMode.Existing);
+        var next = StoreInstance.Open(Path.GetFullPath(folder), _options, OpenMode.Existing);
         var before = _view;
         if (next.Start.Index < before.Position.Index)
         {
@@ -323,11 +323,11 @@ public sealed partial class RowStore : IStateMachine
             throw new InvariantException("a store is switched to a copy that is not behind it");
         }
 
-        Generation oldGeneration;
+        StoreInstance oldInstance;
         lock (_applyLock)
         {
-            oldGeneration = _generation;
-            _generation = next;
+            oldInstance = _instance;
+            _instance = next;
         }
 
         lock (_filesLock)
@@ -340,14 +340,14 @@ public sealed partial class RowStore : IStateMachine
             }
 
             // The old store's compactions are no longer useful.
-            oldGeneration.Database.StopBackgroundWork();
+            oldInstance.Database.StopBackgroundWork();
         }
 
         // Any definition or lease may differ in the new rows, so all listeners must read them again.
         Interlocked.Increment(ref _definitionsVersion);
-        oldGeneration.Database.Closed = onReleased;
+        oldInstance.Database.Closed = onReleased;
         before.Leave();
-        oldGeneration.Dispose();
+        oldInstance.Dispose();
         RequestIndexing();
         LeaseListener?.Reset();
         DefinitionsChanged?.Invoke();
@@ -381,7 +381,7 @@ public sealed partial class RowStore : IStateMachine
             {
                 _disposed = true;
                 _view.Leave();
-                _generation.Dispose();
+                _instance.Dispose();
             }
         }
     }

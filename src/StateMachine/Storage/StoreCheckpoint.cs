@@ -77,7 +77,7 @@ internal static class StoreCheckpoint
         {
             // A journal holds a very large log entry that was only partly applied. A checkpoint never has one, but the
             // folder of a crashed node may. Opening the store once for writing finishes that entry.
-            Generation.Open(folder, InspectionOptions, OpenMode.Existing).Dispose();
+            StoreInstance.Open(folder, InspectionOptions, OpenMode.Existing).Dispose();
         }
 
         var database = Database.Open(folder, InspectionOptions, OpenMode.ReadOnly);

@@ -78,19 +78,19 @@ public sealed class FrameTests
             "n22",
             1L << 40,
             3,
-            new Lineage(7, 9, 2)
+            new HistorySpan(7, 9, 2)
         );
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
-        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new Lineage(7, 9, 2), 1_794_000_000_000);
+        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new HistorySpan(7, 9, 2), 1_794_000_000_000);
         Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));
 
-        // Protocol 7 states no lineage.
+        // Protocol 7 states no history span.
         var older = Frame.ReadHello(Frame.Hello(hello).AsSpan()[Frame.HeadLength..^24]);
-        Assert.Equal(hello with { Lineage = default }, older);
+        Assert.Equal(hello with { HistorySpan = default }, older);
         Assert.Equal(
             welcome with
             {
-                Lineage = default,
+                HistorySpan = default,
                 Time = 0,
             },
             Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^32])

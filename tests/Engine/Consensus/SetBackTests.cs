@@ -165,8 +165,8 @@ public sealed class SetBackTests
     [Fact]
     public void Histories_with_different_ids_contradict_even_without_writes()
     {
-        var survivor = new Lineage(50, 70, EntriesBeforeFirstWrite: 3) { HistoryId = 1 };
-        var begunAnew = new Lineage(0, 0, EntriesBeforeFirstWrite: 3);
+        var survivor = new HistorySpan(50, 70, EntriesBeforeFirstWrite: 3) { HistoryId = 1 };
+        var begunAnew = new HistorySpan(0, 0, EntriesBeforeFirstWrite: 3);
 
         Assert.False(survivor.Contradicts(begunAnew));
         Assert.True(survivor.Contradicts(begunAnew with { HistoryId = 2 }));
@@ -193,10 +193,10 @@ public sealed class SetBackTests
     [Fact]
     public void Greetings_carry_the_history_id_and_the_log_report()
     {
-        var lineage = new Lineage(1, 2, 3) { HistoryId = ulong.MaxValue };
+        var span = new HistorySpan(1, 2, 3) { HistoryId = ulong.MaxValue };
         var report = new LogReport(new LogMark(4, 5), new LogMark(6, 7));
-        var hello = new Frame.HelloBody(ProtocolRange.Local, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, lineage, report);
-        var welcome = new Frame.WelcomeBody(8, 8, 6, lineage, 9, report);
+        var hello = new Frame.HelloBody(ProtocolRange.Local, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, span, report);
+        var welcome = new Frame.WelcomeBody(8, 8, 6, span, 9, report);
 
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
         Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));

@@ -81,7 +81,7 @@ public sealed class SlowLinkTests
         var leader = await StartAsync(cluster, relay, one => one);
         Assert.IsType<Proposal.Done>(await leader.ProposeAsync(RandomPut(0, 8), Durability.Quorum, Cancellation));
         var key = new IdempotencyOptions("once", default, 600_000, 100);
-        var keyed = EntryCodec.EncodeFramed(key, [], RandomPut(1, 1 << 20));
+        var keyed = EntryCodec.EncodeInEnvelope(key, [], RandomPut(1, 1 << 20));
         using var wait = new CancellationTokenSource(TestCluster.ElectionTimeout * 1.25, TestClock.Current);
         Assert.IsType<Proposal.Unknown>(await leader.ProposeAsync(keyed, Durability.Quorum, wait.Token));
 

@@ -187,7 +187,7 @@ public sealed class ClearingTests : IDisposable
         );
         var entry = EntryOf(
             5,
-            EntryCodec.EncodeFramed(null, [new Fence("lock", 3)], EntryCodec.EncodeTransaction(clearing))
+            EntryCodec.EncodeInEnvelope(null, [new Fence("lock", 3)], EntryCodec.EncodeTransaction(clearing))
         );
         Golden.Matches("entry-4-clear", entry);
         Assert.Equal(4, EntryCodec.ReadHeader(entry).Format);

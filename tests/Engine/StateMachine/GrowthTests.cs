@@ -79,10 +79,10 @@ public sealed class GrowthTests
     }
 
     [Fact]
-    public void Growth_is_asked_before_a_frame_is_put_around() =>
+    public void Growth_is_asked_before_an_envelope_is_put_around() =>
         Assert.Throws<ExpectationException>(() =>
             Growth.MayGrow(
-                EntryCodec.EncodeFramed(
+                EntryCodec.EncodeInEnvelope(
                     null,
                     [],
                     EntryCodec.EncodeTransaction(new Command.Delete("kv", _key, Precondition.None))

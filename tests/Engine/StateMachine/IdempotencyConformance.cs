@@ -188,7 +188,7 @@ public abstract class IdempotencyConformance : IDisposable
         long keepForMs = 1_000,
         int keepAtMost = 100
     ) =>
-        EntryCodec.EncodeFramed(
+        EntryCodec.EncodeInEnvelope(
             new IdempotencyOptions(key, hash, keepForMs, keepAtMost),
             [],
             EntryCodec.EncodeTransaction(command)
@@ -198,5 +198,5 @@ public abstract class IdempotencyConformance : IDisposable
         Keyed(key, EntryCodec.EncodeTransaction(Transaction.Of(operations)));
 
     private static byte[] Keyed(string key, byte[] transaction) =>
-        EntryCodec.EncodeFramed(new IdempotencyOptions(key, 0, 1_000, 100), [], transaction);
+        EntryCodec.EncodeInEnvelope(new IdempotencyOptions(key, 0, 1_000, 100), [], transaction);
 }

@@ -143,7 +143,7 @@ public sealed class LargeEntryTests : IDisposable
             _ => EntryCodec.EncodeTransaction(Transaction.Of([.. Enumerable.Range(0, 4).Select(_ => Step())])),
         };
         var key = new IdempotencyOptions($"key {random.Next(6)}", (UInt128)1, KeepForMs: 1_000, KeepAtMost: 4);
-        return random.Next(4) == 0 ? EntryCodec.EncodeFramed(key, [], transaction) : transaction;
+        return random.Next(4) == 0 ? EntryCodec.EncodeInEnvelope(key, [], transaction) : transaction;
 
         byte[] Key() => Bytes($"k{random.Next(Rows)}");
 

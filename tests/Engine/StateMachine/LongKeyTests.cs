@@ -44,11 +44,11 @@ public sealed class LongKeyTests
         {
             Assert.InRange(EntryCodec.FormatOf(of(usual)), 1, 2);
             Assert.Equal(EntryFormats.OfLongKeys, EntryCodec.FormatOf(of(longer)));
-            Assert.Equal(4, EntryCodec.FormatOf(EncodeFramed(of(longer))));
+            Assert.Equal(4, EntryCodec.FormatOf(EncodeInEnvelope(of(longer))));
         }
 
-        static byte[] EncodeFramed(byte[] transaction) =>
-            EntryCodec.EncodeFramed(new IdempotencyOptions("once", 1UL, 1000, 10), [], transaction);
+        static byte[] EncodeInEnvelope(byte[] transaction) =>
+            EntryCodec.EncodeInEnvelope(new IdempotencyOptions("once", 1UL, 1000, 10), [], transaction);
     }
 
     [Theory]

@@ -70,7 +70,7 @@ public sealed class RowStoreModelTests
                 )
             )
         ),
-        (transaction, key) => key is null ? transaction : EntryCodec.EncodeFramed(key, [], transaction)
+        (transaction, key) => key is null ? transaction : EntryCodec.EncodeInEnvelope(key, [], transaction)
     );
 
     private static readonly Gen<Step> Steps = Gen.Frequency(

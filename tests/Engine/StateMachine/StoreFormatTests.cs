@@ -24,7 +24,7 @@ public sealed class StoreFormatTests : IDisposable
                 new Operation.Put("users", Bytes("on lease too"), Bytes("y"), null, lease)
             );
             var terms = new IdempotencyOptions("key", 0x0123456789abcdef, 60_000, 100);
-            store.Apply(7, 3, EntryOf(1_700_000_000_000_003, EntryCodec.EncodeFramed(terms, [], operations)));
+            store.Apply(7, 3, EntryOf(1_700_000_000_000_003, EntryCodec.EncodeInEnvelope(terms, [], operations)));
         }
 
         Holds("store-2");

@@ -73,14 +73,14 @@ public sealed class TransactionCodecTests
     public void The_bytes_are_those_of_format_2() => Golden.Matches("entry-2", Whole());
 
     [Fact]
-    public void Transaction_of_format_3_states_it_framed_or_not()
+    public void Transaction_of_format_3_states_it_enveloped_or_not()
     {
         var plain = EntryCodec.EncodeTransaction(
             new Transaction([], [OnAmount], [new Operation.Delete("kv", Bytes("a"))], [])
         );
-        var framed = EntryCodec.EncodeFramed(Terms, Fences, plain);
-        Assert.Equal((3, 3), (EntryCodec.FormatOf(plain), EntryCodec.FormatOf(framed)));
-        var entry = EntryCodec.ComposeEntry(default, 1, plain, framed, EntryCodec.EncodeTransaction(LockingAgain));
+        var enveloped = EntryCodec.EncodeInEnvelope(Terms, Fences, plain);
+        Assert.Equal((3, 3), (EntryCodec.FormatOf(plain), EntryCodec.FormatOf(enveloped)));
+        var entry = EntryCodec.ComposeEntry(default, 1, plain, enveloped, EntryCodec.EncodeTransaction(LockingAgain));
         Golden.Matches("entry-3", entry);
 
         var reader = EntryCodec.ReadTransactions(entry);
@@ -88,7 +88,7 @@ public sealed class TransactionCodecTests
         Assert.True(reader.Next(out var first));
         Assert.Equal(Text(OnAmount.Operand), Text(first.Transaction!.If.Single().Operand));
         Assert.True(reader.Next(out var second));
-        Assert.Equal((Terms, 1), (second.Frame!.Key, second.Transaction!.If.Length));
+        Assert.Equal((Terms, 1), (second.Envelope!.Key, second.Transaction!.If.Length));
         Assert.True(reader.Next(out _));
 
         // In an entry of format 2 it would be read by who can't.
@@ -203,19 +203,19 @@ public sealed class TransactionCodecTests
         Assert.Equal(2, EntryCodec.ReadHeader(entry).Format);
         var reader = EntryCodec.ReadTransactions(entry);
         Assert.True(reader.Next(out var first));
-        Assert.Null(first.Frame);
+        Assert.Null(first.Envelope);
         Assert.Equal(Show(OneOfEach), Show(first.Transaction!));
         Assert.True(reader.Next(out var second));
-        Assert.Equal(Terms, second.Frame!.Key);
-        Assert.Equal(Fences, second.Frame.Fences);
+        Assert.Equal(Terms, second.Envelope!.Key);
+        Assert.Equal(Fences, second.Envelope.Fences);
         Assert.Equal(Show(Locking), Show(second.Transaction!));
         Assert.True(reader.Next(out var third));
-        Assert.Null(third.Frame!.Key);
-        Assert.Equal([Fences[0]], third.Frame.Fences);
+        Assert.Null(third.Envelope!.Key);
+        Assert.Equal([Fences[0]], third.Envelope.Fences);
         Assert.Equal(CommandKind.Put, third.Kind);
         Assert.Equal("v", Text(((Command.Put)third.ToCommand()).Value));
         Assert.True(reader.Next(out var fourth));
-        Assert.Equal(Terms, fourth.Frame!.Key);
+        Assert.Equal(Terms, fourth.Envelope!.Key);
         Assert.Equal(CommandKind.DeleteRange, fourth.Kind);
         Assert.True(reader.Next(out var fifth));
         Assert.Equal(Show(LockingAgain), Show(fifth.Transaction!));
@@ -241,8 +241,8 @@ public sealed class TransactionCodecTests
     public void An_entry_of_single_commands_alone_is_written_for_older_versions_too()
     {
         Assert.Equal(1, EntryCodec.ReadHeader(Entry(5, Put("a"), Delete("b"), DeleteRange("a", "b"))).Format);
-        var framed = EntryCodec.EncodeFramed(null, [], EntryCodec.EncodeTransaction(Put("a")));
-        Assert.Equal(2, EntryCodec.ReadHeader(EntryOf(5, EntryCodec.EncodeTransaction(Put("a")), framed)).Format);
+        var enveloped = EntryCodec.EncodeInEnvelope(null, [], EntryCodec.EncodeTransaction(Put("a")));
+        Assert.Equal(2, EntryCodec.ReadHeader(EntryOf(5, EntryCodec.EncodeTransaction(Put("a")), enveloped)).Format);
     }
 
     [Fact]
@@ -286,7 +286,7 @@ public sealed class TransactionCodecTests
                 {
                     var entry = EntryOf(
                         5,
-                        EntryCodec.EncodeFramed(Terms, Fences, EntryCodec.EncodeTransaction(transaction))
+                        EntryCodec.EncodeInEnvelope(Terms, Fences, EntryCodec.EncodeTransaction(transaction))
                     );
                     foreach (var (at, to) in flips)
                     {
@@ -378,7 +378,7 @@ public sealed class TransactionCodecTests
     public void Transaction_beyond_a_limit_is_not_encoded(Transaction transaction) =>
         Assert.Throws<ExpectationException>(() => EntryCodec.EncodeTransaction(transaction));
 
-    public static TheoryData<IdempotencyOptions?, Fence[]> NoFrames =>
+    public static TheoryData<IdempotencyOptions?, Fence[]> MalformedEnvelopes =>
         new()
         {
             { Terms with { Key = "" }, [] },
@@ -391,25 +391,25 @@ public sealed class TransactionCodecTests
         };
 
     [Theory]
-    [MemberData(nameof(NoFrames))]
-    public void Malformed_frame_is_not_encoded(IdempotencyOptions? key, Fence[] fences) =>
+    [MemberData(nameof(MalformedEnvelopes))]
+    public void Malformed_envelope_is_not_encoded(IdempotencyOptions? key, Fence[] fences) =>
         Assert.Throws<ExpectationException>(() =>
-            EntryCodec.EncodeFramed(key, fences, EntryCodec.EncodeTransaction(Put("a")))
+            EntryCodec.EncodeInEnvelope(key, fences, EntryCodec.EncodeTransaction(Put("a")))
         );
 
     [Fact]
-    public void A_frame_is_not_framed()
+    public void Envelope_is_not_put_into_another()
     {
-        var framed = EntryCodec.EncodeFramed(null, [], EntryCodec.EncodeTransaction(Put("a")));
-        Assert.Throws<ExpectationException>(() => EntryCodec.EncodeFramed(null, [], framed));
-        // And is not read when something else wrote it: kind, no key, no fences, then the framed one once more.
+        var enveloped = EntryCodec.EncodeInEnvelope(null, [], EntryCodec.EncodeTransaction(Put("a")));
+        Assert.Throws<ExpectationException>(() => EntryCodec.EncodeInEnvelope(null, [], enveloped));
+        // And is not read when something else wrote it: kind, no key, no fences, then the enveloped one once more.
         byte[] twice =
         [
-            .. BitConverter.GetBytes(framed.Length - 4 + 3),
-            (byte)CommandKind.Framed,
+            .. BitConverter.GetBytes(enveloped.Length - 4 + 3),
+            (byte)CommandKind.Enveloped,
             0,
             0,
-            .. framed.AsSpan(4),
+            .. enveloped.AsSpan(4),
         ];
         Assert.Throws<ExpectationException>(() => Walk(EntryOf(1, twice)));
     }
@@ -418,9 +418,9 @@ public sealed class TransactionCodecTests
         EntryOf(
             1_700_000_000_123_456,
             EntryCodec.EncodeTransaction(OneOfEach),
-            EntryCodec.EncodeFramed(Terms, Fences, EntryCodec.EncodeTransaction(Locking)),
-            EntryCodec.EncodeFramed(null, Fences.AsSpan(0, 1), EntryCodec.EncodeTransaction(Put("a", "v"))),
-            EntryCodec.EncodeFramed(Terms, [], EntryCodec.EncodeTransaction(DeleteRange("a", "b"))),
+            EntryCodec.EncodeInEnvelope(Terms, Fences, EntryCodec.EncodeTransaction(Locking)),
+            EntryCodec.EncodeInEnvelope(null, Fences.AsSpan(0, 1), EntryCodec.EncodeTransaction(Put("a", "v"))),
+            EntryCodec.EncodeInEnvelope(Terms, [], EntryCodec.EncodeTransaction(DeleteRange("a", "b"))),
             EntryCodec.EncodeTransaction(LockingAgain)
         );
 

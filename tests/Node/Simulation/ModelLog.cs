@@ -125,8 +125,8 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         _entries.RemoveRange(survivor.Applied, Length - survivor.Applied);
         Epoch++;
         Commit(ClusterConfiguration.Initial([survivor.Member]));
-        ReplicaLineage
-            .Of(HistoryId, former, Committed.Index, Epoch - 1, ReplicaLineage.Load(survivor.Data))
+        Ancestry
+            .Of(HistoryId, former, Committed.Index, Epoch - 1, Ancestry.Load(survivor.Data))
             .ForkedAt(survivor.Store.Applied.Revision)
             .Save(survivor.Data);
         Apply(survivor, Length);

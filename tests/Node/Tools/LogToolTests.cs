@@ -92,14 +92,14 @@ public sealed class LogToolTests : IDisposable
     }
 
     [Fact]
-    public async Task Transactions_of_several_operations_are_told_with_their_frames()
+    public async Task Transactions_of_several_operations_are_told_with_their_envelopes()
     {
         var key = "a"u8.ToArray();
         await WriteAsync(
             EntryCodec.ComposeEntry(
                 RequestId.None,
                 1,
-                EntryCodec.EncodeFramed(
+                EntryCodec.EncodeInEnvelope(
                     new IdempotencyOptions("once", 255, 60_000, 10),
                     [new Fence("lock", 7)],
                     EntryCodec.EncodeTransaction(

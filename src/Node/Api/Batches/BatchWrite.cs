@@ -258,7 +258,7 @@ internal static class BatchWrite
                     return null;
                 }
 
-                transactions[at] = Proposals.Frame(KeyOf(request, items[at]), request.Options, transaction);
+                transactions[at] = Proposals.Envelop(KeyOf(request, items[at]), request.Options, transaction);
             }
 
             return transactions;

@@ -81,8 +81,8 @@ internal static class ClusterRequests
             status.IsConfigurationCommitted,
             [.. status.Members.Select(member => WithPlacement(MemberBody.Of(member, status.LastIndex)))],
             status.StateVersion,
-            // The origin is a random number, which tells clusters apart that were created with the same id.
-            HistoryId: (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture)
+            // The nonce is a random number, which tells clusters apart that were created with the same id.
+            HistoryId: (node.History.ClusterId ^ status.Nonce).ToString("x16", CultureInfo.InvariantCulture)
         );
 
         MemberBody WithPlacement(MemberBody member) => node.Leaderless?.WithPlacement(member) ?? member;

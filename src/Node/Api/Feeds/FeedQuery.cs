@@ -48,9 +48,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             };
         }
 
-        // The client has sent a session token. SessionOrigin, which tells this cluster's tokens from those of another,
+        // The client has sent a session token. SessionNonce, which tells this cluster's tokens from those of another,
         // is null until the node has received its first write.
-        if (request.Options.Session.Revision > 0 && node.Consensus.SessionOrigin is null)
+        if (request.Options.Session.Revision > 0 && node.Consensus.SessionNonce is null)
         {
             const string Why = "this node has no write yet, so it can't tell whether the session is of this cluster";
             return new Problem(ProblemCode.NotCaughtUp, Why) { Retryable = true };

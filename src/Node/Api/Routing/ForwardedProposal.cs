@@ -90,12 +90,12 @@ internal abstract class ForwardedProposal
 
     private bool NeedsWholeRequest(RequestContext request)
     {
-        // A session token names a revision, with ids of the cluster (SessionOrigin) and of the leader's term (its
+        // A session token names a revision, with ids of the cluster (SessionNonce) and of the leader's term (its
         // timeline). A follower learns the first with its first write, and the second with a write of that leader.
         // Until then it can neither check the request's token, nor make one for the leader's revision. Nor can it check
         // a token that is ahead of its own rows (undecided).
         var leavesSessionToLeader =
-            request.Node.Consensus.SessionOrigin is null
+            request.Node.Consensus.SessionNonce is null
             || request.Options.IsSessionUndecided
             || (MakesSessionToken && !request.Node.SessionHistory.KnowsTimelineOfLeader);
 

@@ -105,7 +105,7 @@ internal static class WritePath
             && request.Variant is null
             && !StoredBytes.AppliesTo(request)
             && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
-                ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]
+                ? [Proposals.Envelop(KeyOf(request, body.Span), request.Options, transaction)]
                 : null;
 
         /// <summary>Whether this node can build the response. If not, the whole request is forwarded.</summary>

@@ -29,8 +29,8 @@ internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string
     {
         const int Length = SessionToken.SiteTextLength;
 
-        // A token names its site by the lineage, the site's permanent id. That is 0 in a token of an earlier release.
-        if (!SessionToken.TryParse(text, out var token) || token.Site.Lineage == 0)
+        // A token names its site by its first id, which is permanent. That is 0 in a token of an earlier release.
+        if (!SessionToken.TryParse(text, out var token) || token.Site.FirstId == 0)
         {
             return known;
         }
@@ -47,7 +47,7 @@ internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string
         // Keep the tokens of all other sites, but leave room in the header for two: the new token, and this site's own.
         var others = (known?.Positions ?? [])
             .Select((position, at) => (Position: position, Text: known!.Text.Substring(at * Length, Length)))
-            .Where(other => other.Position.Lineage != token.Site.Lineage)
+            .Where(other => other.Position.FirstId != token.Site.FirstId)
             .Take(SitesDefinition.MaxSites - 2)
             .ToList();
         return new OtherSites(

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Api;
 /// arrived". B waits for that write of A (<c>SiteWaits</c>), and responds with [B, A]. Back at A, the client
 /// gets [A, B]. So each site renews its own token, moves it to the front, and repeats the others.
 /// <para>
-/// A token names its site by <c>Site.Lineage</c>, an id that even a restore keeps. That is 0 if the token is from a
+/// A token names its site by <c>Site.FirstId</c>, an id that even a restore keeps. That is 0 if the token is from a
 /// cluster that is no site.
 /// </para>
 /// </remarks>
@@ -50,7 +50,7 @@ internal sealed class SessionTokens(NodeServices node)
             revision <= applied.Revision
                 ? (node.Sites.Sessions.LastSharedRevision(revision), applied.Time)
                 : (Math.Min(revision, leader?.SharedRevision ?? revision), leader?.Time ?? UnknownTime);
-        return token with { Site = new SitePosition(self.Lineage, self.Id, shared, time) };
+        return token with { Site = new SitePosition(self.FirstId, self.Id, shared, time) };
     }
 
     /// <summary>Reads a client's token.</summary>
@@ -74,7 +74,7 @@ internal sealed class SessionTokens(NodeServices node)
         // 1. The latest token names an unknown site, but this node is still catching up, and may learn of it. The
         // client retries with the same header.
         var latest = tokens[0];
-        if (latest.Site.Lineage != 0 && !IsFromKnownSite(tokens) && MayLackSites())
+        if (latest.Site.FirstId != 0 && !IsFromKnownSite(tokens) && MayLackSites())
         {
             others = new OtherSites(Positions: [], Text: "", Arrival: text);
             return new Problem(ProblemCode.NotCaughtUp, "this node does not know the sites yet; nothing was done")
@@ -91,7 +91,7 @@ internal sealed class SessionTokens(NodeServices node)
             if (node.SessionHistory.Check(latest) is { } error)
             {
                 var isOfOtherCluster =
-                    latest.Site.Lineage != self?.Lineage && latest.ClusterId != node.History.ClusterId;
+                    latest.Site.FirstId != self?.FirstId && latest.ClusterId != node.History.ClusterId;
                 var hint = self is not null && isOfOtherCluster ? ". Another site must be linked, and run 0.5.0" : "";
                 return SessionCheck.Rejection(field, error + hint, latest);
             }
@@ -144,7 +144,7 @@ internal sealed class SessionTokens(NodeServices node)
 
     /// <summary>Whether the latest token is from this site, or from another site whose tokens count here.</summary>
     private bool IsFromKnownSite(ReadOnlySpan<SessionToken> tokens) =>
-        Self is { } self && (tokens[0].Site.Lineage == self.Lineage || ComesFromOtherSite(tokens, self));
+        Self is { } self && (tokens[0].Site.FirstId == self.FirstId || ComesFromOtherSite(tokens, self));
 
     /// <summary>
     /// Whether this node may not know all sites yet, as while it replays its log or is rebuilt. It must not reject a
@@ -161,14 +161,14 @@ internal sealed class SessionTokens(NodeServices node)
     /// </summary>
     private bool ComesFromOtherSite(ReadOnlySpan<SessionToken> tokens, OwnSite self)
     {
-        if (tokens[0].Site.Lineage == self.Lineage || tokens[0].Site.Lineage == 0)
+        if (tokens[0].Site.FirstId == self.FirstId || tokens[0].Site.FirstId == 0)
         {
             return false;
         }
 
         foreach (var token in tokens)
         {
-            if (token.Site.Lineage == self.Lineage || node.Sites.Sessions.IsLinked(token.Site.Lineage))
+            if (token.Site.FirstId == self.FirstId || node.Sites.Sessions.IsLinked(token.Site.FirstId))
             {
                 return true;
             }
@@ -198,7 +198,7 @@ internal sealed class SessionTokens(NodeServices node)
         for (var at = hasJustArrived ? 0 : 1; at < tokens.Length; at++)
         {
             var token = tokens[at];
-            if (token.Site.Lineage == self.Lineage)
+            if (token.Site.FirstId == self.FirstId)
             {
                 own = own == default && node.SessionHistory.Check(token) is null ? token : own;
             }

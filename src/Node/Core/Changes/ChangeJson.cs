@@ -25,7 +25,7 @@ internal sealed class ChangeJson : IDisposable
     /// <summary>
     /// An upper bound in bytes for all JSON of a change other than its keys and values, in any of the feed's formats.
     /// </summary>
-    private const int FrameLength = 1024;
+    private const int OverheadLength = 1024;
 
     private readonly Utf8JsonWriter _json = new(
         Stream.Null,
@@ -51,7 +51,7 @@ internal sealed class ChangeJson : IDisposable
     /// An upper bound for the length of a change as JSON, in any format, even if every byte must be escaped.
     /// </summary>
     public static long MaxLengthOf(Row? before, Row? after) =>
-        FrameLength + (ResponseSlice.MaxEscapedBytes * (LengthOf(before) + LengthOf(after)));
+        OverheadLength + (ResponseSlice.MaxEscapedBytes * (LengthOf(before) + LengthOf(after)));
 
     /// <summary>
     /// Writes the iterator's current change, with the versions that <see cref="RowShaper"/> has read.

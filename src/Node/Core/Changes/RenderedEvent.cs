@@ -6,14 +6,14 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// A recent transaction as an event of the change feed. It is rendered (serialized) once, and shared by all readers. It
-/// has the JSON, framed as a Server-Sent Event, and the position of each change in that, so that a reader with a filter
-/// can copy only the changes that it wants. Immutable.
+/// has the JSON as a Server-Sent Event, and the position of each change in that, so that a reader with a filter can
+/// copy only the changes that it wants. Immutable.
 /// </summary>
 internal sealed class RenderedEvent
 {
-    public static ReadOnlySpan<byte> FrameEnd => "\n\n"u8;
+    public static ReadOnlySpan<byte> Suffix => "\n\n"u8;
 
-    private readonly byte[] _framed;
+    private readonly byte[] _whole;
 
     // The table and the key of each change, one after the other, so that a filter needs no JSON parsing.
     private readonly byte[] _names;
@@ -23,16 +23,16 @@ internal sealed class RenderedEvent
     // Set only in the placeholder of an event that is too large: the readers that want the event.
     private readonly HashSet<Subscriber>? _wantedBy;
 
-    private RenderedEvent(byte[] framed, int dataStart, byte[] names, Piece[] pieces)
+    private RenderedEvent(byte[] whole, int dataStart, byte[] names, Piece[] pieces)
     {
-        _framed = framed;
+        _whole = whole;
         _dataStart = dataStart;
         _names = names;
         _pieces = pieces;
     }
 
     private RenderedEvent(IEnumerable<Subscriber> wantedBy)
-        : this(framed: [], dataStart: 0, names: [], pieces: []) => _wantedBy = [.. wantedBy];
+        : this(whole: [], dataStart: 0, names: [], pieces: []) => _wantedBy = [.. wantedBy];
 
     /// <summary>
     /// Whether it is too large to cache. A reader that wants it reads it from the store, piece by piece.
@@ -40,20 +40,20 @@ internal sealed class RenderedEvent
     public bool IsTooLarge => _wantedBy is not null;
 
     /// <summary>About how many bytes of memory it takes, with 24 for each piece and 128 for the objects.</summary>
-    public long Length => _framed.Length + _names.Length + (_pieces.Length * 24) + 128;
+    public long Length => _whole.Length + _names.Length + (_pieces.Length * 24) + 128;
 
     public static RenderedEvent TooLarge(IEnumerable<Subscriber> wantedBy) => new(wantedBy);
 
     /// <summary>Whether a reader wants an event that is too large.</summary>
     public bool IsFor(Subscriber reader) => _wantedBy!.Contains(reader);
 
-    /// <summary>The whole event, framed.</summary>
-    public ReadOnlySpan<byte> Framed => _framed;
+    /// <summary>The prefix, the data and the suffix.</summary>
+    public ReadOnlySpan<byte> Whole => _whole;
 
     /// <summary>The whole event's data.</summary>
-    public ReadOnlySpan<byte> Data => _framed.AsSpan(_dataStart, _framed.Length - _dataStart - FrameEnd.Length);
+    public ReadOnlySpan<byte> Data => _whole.AsSpan(_dataStart, _whole.Length - _dataStart - Suffix.Length);
 
-    public ReadOnlySpan<byte> FrameBegin => _framed.AsSpan(0, _dataStart);
+    public ReadOnlySpan<byte> Prefix => _whole.AsSpan(0, _dataStart);
 
     public int CountWanted(ChangeFilter filter)
     {
@@ -73,14 +73,14 @@ internal sealed class RenderedEvent
     public void WriteWanted(IBufferWriter<byte> output, ChangeFilter filter)
     {
         // The transaction's revision and time come before the first change, and go to every reader.
-        output.Write(_framed.AsSpan(_dataStart, _pieces[0].Start - _dataStart));
+        output.Write(_whole.AsSpan(_dataStart, _pieces[0].Start - _dataStart));
         var isFirst = true;
         foreach (ref readonly var piece in _pieces.AsSpan())
         {
             if (Wants(filter, piece))
             {
                 output.Write(isFirst ? default : ","u8);
-                output.Write(_framed.AsSpan(piece.Start, piece.Length));
+                output.Write(_whole.AsSpan(piece.Start, piece.Length));
                 isFirst = false;
             }
         }
@@ -127,7 +127,7 @@ internal sealed class RenderedEvent
         private readonly ChangeJson _json = new();
         private readonly RowShaper _shaper = new(tables ?? new Definitions());
         private readonly List<Piece> _pieces = [];
-        private ArrayBufferWriter<byte> _framed = new(4096);
+        private ArrayBufferWriter<byte> _whole = new(4096);
         private ArrayBufferWriter<byte> _names = new(256);
 
         /// <summary>Renders the iterator's current transaction. The iterator must be before its first change.</summary>
@@ -140,27 +140,27 @@ internal sealed class RenderedEvent
             }
 
             Clear();
-            EventFrames.WriteBegin(_framed, iterator.Revision, cursorSuffix);
-            var dataStart = _framed.WrittenCount;
-            ChangeJson.WriteHead(_framed, iterator.Revision, iterator.Term, iterator.Index, iterator.Time);
+            EventPrefix.Write(_whole, iterator.Revision, cursorSuffix);
+            var dataStart = _whole.WrittenCount;
+            ChangeJson.WriteHead(_whole, iterator.Revision, iterator.Term, iterator.Index, iterator.Time);
             while (iterator.NextChange())
             {
                 if (_pieces.Count > 0)
                 {
-                    _framed.Write(","u8);
+                    _whole.Write(","u8);
                 }
 
                 Add(iterator);
-                if (_framed.WrittenCount > MaxEventBytes)
+                if (_whole.WrittenCount > MaxEventBytes)
                 {
                     return null;
                 }
             }
 
-            _framed.Write(ChangeJson.Tail);
-            _framed.Write(FrameEnd);
+            _whole.Write(ChangeJson.Tail);
+            _whole.Write(Suffix);
             return new RenderedEvent(
-                _framed.WrittenSpan.ToArray(),
+                _whole.WrittenSpan.ToArray(),
                 dataStart,
                 _names.WrittenSpan.ToArray(),
                 [.. _pieces]
@@ -171,9 +171,9 @@ internal sealed class RenderedEvent
 
         private void Add(IChangeIterator iterator)
         {
-            var start = _framed.WrittenCount;
+            var start = _whole.WrittenCount;
             var name = _names.WrittenCount;
-            _json.WriteChange(_framed, iterator, _shaper.Read(iterator));
+            _json.WriteChange(_whole, iterator, _shaper.Read(iterator));
             _names.Write(iterator.Table);
             _names.Write(iterator.Key);
             _pieces.Add(
@@ -183,7 +183,7 @@ internal sealed class RenderedEvent
                     iterator.Key.Length,
                     name,
                     start,
-                    _framed.WrittenCount - start
+                    _whole.WrittenCount - start
                 )
             );
         }
@@ -191,13 +191,13 @@ internal sealed class RenderedEvent
         private void Clear()
         {
             _pieces.Clear();
-            if (_framed.Capacity > MaxRetainedCapacity)
+            if (_whole.Capacity > MaxRetainedCapacity)
             {
-                _framed = new ArrayBufferWriter<byte>(4096);
+                _whole = new ArrayBufferWriter<byte>(4096);
                 _names = new ArrayBufferWriter<byte>(256);
             }
 
-            _framed.ResetWrittenCount();
+            _whole.ResetWrittenCount();
             _names.ResetWrittenCount();
         }
     }

@@ -17,8 +17,8 @@ namespace RaftCluster.Node.Core.Consistency;
 /// </para>
 /// <para>
 /// 2. It is wiped, and created again with the same members. The cluster id is then the same, and the epoch is 1 again.
-/// But each new cluster draws a random number, its origin. So in epoch 1, the token's field for the epoch holds 30 bits
-/// of the origin instead. That value is called the mark.
+/// But each new cluster draws a random number, its nonce. So in epoch 1, the token's field for the epoch holds 30 bits
+/// of the nonce instead. That value is called the mark.
 /// </para>
 /// <para>
 /// 3. It is started on an earlier copy of its disks. So each leader draws a random id for the revisions of its term,
@@ -40,8 +40,8 @@ internal sealed partial class SessionHistory(
     /// <summary>No cluster is restored 2^30 times, so an epoch with this bit set is a random mark.</summary>
     private const int MarkBit = 1 << 30;
 
-    /// <summary>Leaves the upper 30 bits of the 64-bit origin, which fit below <see cref="MarkBit"/>.</summary>
-    private const int OriginShift = 34;
+    /// <summary>Leaves the upper 30 bits of the 64-bit nonce, which fit below <see cref="MarkBit"/>.</summary>
+    private const int NonceShift = 34;
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(10);
 
@@ -63,7 +63,7 @@ internal sealed partial class SessionHistory(
     public bool KnowsTimelineOfLeader => store.Timelines.Last is var last && (last.Id == 0 || IsOfCurrentLeader(last));
 
     /// <summary>The cluster id and the epoch, or the mark in its place, that this node puts into tokens.</summary>
-    public History Current => HistoryOf(consensus.SessionOrigin ?? 0);
+    public History Current => HistoryOf(consensus.SessionNonce ?? 0);
 
     /// <summary>The token of a session that has seen a revision.</summary>
     /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>
@@ -140,9 +140,9 @@ internal sealed partial class SessionHistory(
 
     private string? CheckCluster(SessionToken token)
     {
-        // The origin is null on a node without data, which does not know it yet.
-        var origin = consensus.SessionOrigin;
-        if (token.History == HistoryOf(origin ?? 0))
+        // The nonce is null on a node without data, which does not know it yet.
+        var nonce = consensus.SessionNonce;
+        if (token.History == HistoryOf(nonce ?? 0))
         {
             return null;
         }
@@ -157,7 +157,7 @@ internal sealed partial class SessionHistory(
 
         // Case 2: only the marks differ. But a node without data can't decide that. Such a node also gives out tokens
         // without a mark at revision 0, which must stay valid.
-        if (origin is null || (!isMarked && token.Revision == 0))
+        if (nonce is null || (!isMarked && token.Revision == 0))
         {
             return null;
         }
@@ -176,10 +176,10 @@ internal sealed partial class SessionHistory(
     }
 
     /// <summary>
-    /// The history that tokens name: with the origin's mark as its epoch, or unchanged if there is no origin (0).
+    /// The history that tokens name: with the nonce's mark as its epoch, or unchanged if there is no nonce (0).
     /// </summary>
-    private History HistoryOf(ulong origin) =>
-        origin == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(origin >> OriginShift) };
+    private History HistoryOf(ulong nonce) =>
+        nonce == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(nonce >> NonceShift) };
 
     [LoggerMessage(
         33,

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Core.Consistency;
 /// change. It is base64url over
 /// <code>
 /// format:u8 (1 or 2), cluster id:u64, epoch:u32, revision:i64, parts, check:48 bits
-/// part = kind:u8, by kind: 1 timeline:u64; 2 lineage:u64, site id:u64, revision:i64, time:i64
+/// part = kind:u8, by kind: 1 timeline:u64; 2 first id:u64, site id:u64, revision:i64, time:i64
 /// </code>
 /// all big-endian. The check is the upper part of XxHash3 over all earlier bytes. It detects damage, not forgery.
 /// The parts are optional, so a token has one of three lengths: without parts, with the timeline, or with both parts.
@@ -45,7 +45,7 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     private const int ChecksumLength = 6;
     private const int MaxLength = SitePartOffset + SitePartLength + ChecksumLength;
 
-    // Offsets among the fields of the site's part, which start with the lineage.
+    // Offsets among the fields of the site's part, which start with the first id.
     private const int SiteIdOffset = sizeof(ulong);
     private const int SiteRevisionOffset = SiteIdOffset + sizeof(ulong);
     private const int SiteTimeOffset = SiteRevisionOffset + sizeof(long);
@@ -63,7 +63,7 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
 
     /// <summary>
     /// The session's position at this site. When the session moves to another site, that one waits until it has
-    /// replicated up to here. Its <c>Lineage</c> identifies the site, and is 0 if the cluster shares no tables.
+    /// replicated up to here. Its <c>FirstId</c> identifies the site, and is 0 if the cluster shares no tables.
     /// </summary>
     public SitePosition Site { get; init; }
 
@@ -73,7 +73,7 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
 
     // A site's token has both parts even without a timeline, so that all have one length.
     private int Length =>
-        Site.Lineage != 0 ? MaxLength : (Timeline != 0 ? SitePartOffset : PartsOffset) + ChecksumLength;
+        Site.FirstId != 0 ? MaxLength : (Timeline != 0 ? SitePartOffset : PartsOffset) + ChecksumLength;
 
     /// <summary>Parses a token. It accepts only the exact text that this type writes, with a valid checksum.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out SessionToken token)
@@ -150,17 +150,17 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
         BinaryPrimitives.WriteUInt64BigEndian(bytes[ClusterIdOffset..], ClusterId);
         BinaryPrimitives.WriteInt32BigEndian(bytes[EpochOffset..], Epoch);
         BinaryPrimitives.WriteInt64BigEndian(bytes[RevisionOffset..], Revision);
-        if (Timeline != 0 || Site.Lineage != 0)
+        if (Timeline != 0 || Site.FirstId != 0)
         {
             bytes[PartsOffset] = TimelinePart;
             BinaryPrimitives.WriteUInt64BigEndian(bytes[(PartsOffset + 1)..], Timeline);
         }
 
-        if (Site.Lineage != 0)
+        if (Site.FirstId != 0)
         {
             bytes[SitePartOffset] = SitePart;
             var fields = bytes[(SitePartOffset + 1)..];
-            BinaryPrimitives.WriteUInt64BigEndian(fields, Site.Lineage);
+            BinaryPrimitives.WriteUInt64BigEndian(fields, Site.FirstId);
             BinaryPrimitives.WriteUInt64BigEndian(fields[SiteIdOffset..], Site.Id);
             BinaryPrimitives.WriteInt64BigEndian(fields[SiteRevisionOffset..], Site.Revision);
             BinaryPrimitives.WriteInt64BigEndian(fields[SiteTimeOffset..], Site.Time);

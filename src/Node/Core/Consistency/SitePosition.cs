@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
@@ -5,7 +7,7 @@ namespace RaftCluster.Node.Core.Consistency;
 /// seen at that site, or how far a link has replicated that site's changes. When a session moves to another site, its
 /// requests wait there until a link's position covers the session's.
 /// </summary>
-/// <param name="Lineage">Identifies the site: its first id, which a restore keeps.</param>
+/// <param name="FirstId">Identifies the site, because a restore keeps it.</param>
 /// <param name="Id">
 /// The site's current id, which a restore changes. Revisions are comparable only under the same id.
 /// </param>
@@ -13,7 +15,12 @@ namespace RaftCluster.Node.Core.Consistency;
 /// A time in that site's log, in microseconds since 1970. For a session it is at or after the time of its revision, and
 /// for a link at or before it. So comparing the two never overstates the link's progress.
 /// </param>
-public readonly record struct SitePosition(ulong Lineage, ulong Id, long Revision, long Time)
+public readonly record struct SitePosition(
+    [property: JsonPropertyName("lineage")] ulong FirstId,
+    ulong Id,
+    long Revision,
+    long Time
+)
 {
     /// <summary>
     /// Whether a link at this position has every write that a session has seen. Usually the revisions decide. But if
@@ -21,5 +28,5 @@ public readonly record struct SitePosition(ulong Lineage, ulong Id, long Revisio
     /// later time, it has all of the session's writes that still exist.
     /// </summary>
     public bool Covers(in SitePosition seen) =>
-        Lineage == seen.Lineage && ((Id == seen.Id && Revision >= seen.Revision) || Time > seen.Time);
+        FirstId == seen.FirstId && ((Id == seen.Id && Revision >= seen.Revision) || Time > seen.Time);
 }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Core.Identity;
 /// A site has three kinds of ids, which change on different occasions:
 /// <code>
 ///          what it identifies                            when it changes
-/// Lineage  the site, among clusters of the same name     only with the name
+/// FirstId  the site, among clusters of the same name     only with the name
 /// Id       the history in which its revisions count      also after a restore or a rollback of its disks
 /// Origin   the writer, in version vectors of shared rows also for a while after each restart of all nodes
 /// </code>
@@ -23,7 +23,13 @@ namespace RaftCluster.Node.Core.Identity;
 /// site id.
 /// </param>
 /// <param name="Format">The newest of the <c>PageFormats</c> that it accepts from other sites.</param>
-internal sealed record OwnSite(string Name, ulong Id, ulong Lineage = 0, ulong Cluster = 0, byte Format = 1)
+internal sealed record OwnSite(
+    string Name,
+    ulong Id,
+    [property: JsonPropertyName("lineage")] ulong FirstId = 0,
+    ulong Cluster = 0,
+    byte Format = 1
+)
 {
     /// <summary>The version of the logic by which this site merges rows: 2 to 4, or null for version 1.</summary>
     /// <remarks>
@@ -78,9 +84,10 @@ internal sealed record OwnSite(string Name, ulong Id, ulong Lineage = 0, ulong C
             : null;
 
     /// <summary>
-    /// The identity that a cluster should have under a name. A new or renamed site gets a new id and lineage. A
-    /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
-    /// its identity. <paramref name="known"/> is the stored identity, or null. Only a new name takes <c>namedTime</c>.
+    /// The identity that a cluster should have under a name. A new or renamed site gets a new id, which is also its
+    /// first id. A restored one, whose cluster id differs from the stored one, gets a new id and keeps its first id.
+    /// Any other keeps its identity. <paramref name="known"/> is the stored identity, or null. Only a new name takes
+    /// <c>namedTime</c>.
     /// </summary>
     public static OwnSite For(string name, ulong cluster, OwnSite? known, long? namedTime = null)
     {
@@ -91,7 +98,7 @@ internal sealed record OwnSite(string Name, ulong Id, ulong Lineage = 0, ulong C
 #endif
         if (known?.Name != name)
         {
-            return new OwnSite(name, id, Lineage: id, Cluster: cluster) { NamedTime = namedTime };
+            return new OwnSite(name, id, FirstId: id, Cluster: cluster) { NamedTime = namedTime };
         }
 
         return known.Cluster == cluster

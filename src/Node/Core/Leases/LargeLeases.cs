@@ -49,7 +49,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         while (NextStep(id, term, maxMemory, maxCost) is { } step)
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
-            entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(key: null, Fences.AsSpan(), entry);
+            entry = Fences.IsEmpty ? entry : EntryCodec.EncodeInEnvelope(key: null, Fences.AsSpan(), entry);
             var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation);
             switch (response)
             {

@@ -27,11 +27,11 @@ internal sealed record MembersBody(
     /// <exception cref="InvalidDataException">A member is invalid.</exception>
     public ConfigurationAt ToConfiguration()
     {
-        // The history id is the cluster id XOR the origin, a random number drawn at the cluster's creation, so another
-        // XOR recovers the origin. An older node sends no history id, which gives the origin 0.
-        var origin = (Parse(HistoryId) ^ Id) ?? 0;
+        // The history id is the cluster id XOR the nonce, a random number drawn at the cluster's creation, so another
+        // XOR recovers the nonce. An older node sends no history id, which gives the nonce 0.
+        var nonce = (Parse(HistoryId) ^ Id) ?? 0;
         var members = Members.Select(member => member.ToMember());
-        return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Origin = origin });
+        return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Nonce = nonce });
     }
 
     [Described("clusterId as an unsigned number of 64 bits, which JavaScript rounds.")]

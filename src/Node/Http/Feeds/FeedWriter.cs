@@ -94,7 +94,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
             return true;
         }
 
-        if (!TryReserve(rendered.Framed.Length))
+        if (!TryReserve(rendered.Whole.Length))
         {
             return false;
         }
@@ -104,12 +104,12 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         if (isAll && form == FeedForm.Events)
         {
             BeginEvent();
-            this.Write(rendered.Framed);
+            this.Write(rendered.Whole);
             return true;
         }
 
         BeginEvent();
-        this.Write(form == FeedForm.Events ? rendered.FrameBegin : default);
+        this.Write(form == FeedForm.Events ? rendered.Prefix : default);
         if (isAll)
         {
             this.Write(rendered.Data);
@@ -132,7 +132,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         BeginEvent();
         if (form == FeedForm.Events)
         {
-            EventFrames.WriteBegin(this, revision, historyMark);
+            EventPrefix.Write(this, revision, historyMark);
         }
 
         return this;
@@ -142,7 +142,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         this.Write(
             form switch
             {
-                FeedForm.Events => RenderedEvent.FrameEnd,
+                FeedForm.Events => RenderedEvent.Suffix,
                 FeedForm.Lines => "\n"u8,
                 _ => default,
             }
@@ -237,7 +237,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         {
             _sessionRevision = applied;
             var token = Sessions.Sessions.At(applied);
-            WriteFramedNotice(
+            WriteNoticeEvent(
                 "session",
                 id: null,
                 string.Create(CultureInfo.InvariantCulture, $"\"revision\":{applied},\"session\":\"{token}\"")
@@ -252,10 +252,10 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     private void WriteNotice(string name, long? id, string members)
     {
         AnnounceSession();
-        WriteFramedNotice(name, id, members);
+        WriteNoticeEvent(name, id, members);
     }
 
-    private void WriteFramedNotice(string name, long? id, string members)
+    private void WriteNoticeEvent(string name, long? id, string members)
     {
         if (HasChangesOnly)
         {

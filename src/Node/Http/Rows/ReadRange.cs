@@ -20,7 +20,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
         RangeQuery query = new();
 
         // A node on a new disk learns its history only while the read waits at the gate.
-        var knowsHistory = call.Api.Consensus.SessionOrigin is not null;
+        var knowsHistory = call.Api.Consensus.SessionNonce is not null;
         problem ??= RangeParameters.Read(
             in call.Query,
             table,

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Tools.LogTool;
 /// <summary>
 /// Formats a command entry for a log dump, as text or as JSON. Each of its transactions has one of three forms: a
 /// clearing (the removal of a large range, with a transaction that runs first), a full transaction, or a single put,
-/// delete or range delete. A frame may wrap any of them with an idempotency key and fences.
+/// delete or range delete. An envelope may wrap any of them with an idempotency key and fences.
 /// </summary>
 internal static class EntryText
 {
@@ -58,9 +58,9 @@ internal static class EntryText
 
     private static void Append(StringBuilder text, in TransactionView transaction)
     {
-        if (transaction.Frame is { } frame)
+        if (transaction.Envelope is { } envelope)
         {
-            Append(text, frame);
+            Append(text, envelope);
         }
 
         if (transaction.Clearing is { } clearing)
@@ -112,9 +112,9 @@ internal static class EntryText
     private static void Write(Utf8JsonWriter json, in TransactionView transaction)
     {
         json.WriteStartObject();
-        if (transaction.Frame is { } frame)
+        if (transaction.Envelope is { } envelope)
         {
-            Write(json, frame);
+            Write(json, envelope);
         }
 
         if (transaction.Clearing is { } clearing)
@@ -176,22 +176,22 @@ internal static class EntryText
         json.WriteEndObject();
     }
 
-    private static void Append(StringBuilder text, TransactionFrame frame)
+    private static void Append(StringBuilder text, TransactionEnvelope envelope)
     {
-        if (frame.Key is { } idempotency)
+        if (envelope.Key is { } idempotency)
         {
             text.Append("key ").Append(BytesText.Format(idempotency.Key)).Append(' ');
         }
 
-        foreach (var (name, number) in frame.Fences)
+        foreach (var (name, number) in envelope.Fences)
         {
             text.Append(CultureInfo.InvariantCulture, $"fence {BytesText.Format(name)};{number} ");
         }
     }
 
-    private static void Write(Utf8JsonWriter json, TransactionFrame frame)
+    private static void Write(Utf8JsonWriter json, TransactionEnvelope envelope)
     {
-        if (frame.Key is { } idempotency)
+        if (envelope.Key is { } idempotency)
         {
             json.WriteStartObject("idempotency");
             json.WriteString("key", idempotency.Key);
@@ -202,7 +202,7 @@ internal static class EntryText
         }
 
         json.WriteStartArray("fences");
-        foreach (var (name, number) in frame.Fences)
+        foreach (var (name, number) in envelope.Fences)
         {
             json.WriteStartObject();
             json.WriteString("lock", name);

@@ -84,9 +84,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             var site = RestoredSite.Finish(data, StorePointer.First.Folder, restored.Identity, ReplacesSite);
             restored = restored with { Site = site, Subscriptions = CountSubscriptions(data) };
 
-            // The lineage lists the former epochs whose replicas of tables without a leader a node may keep. After a
+            // The ancestry lists the former epochs whose replicas of tables without a leader a node may keep. After a
             // restore there are none.
-            new ReplicaLineage(Recovery.IdOf(restored.Identity), Ancestors: []).Save(folder!.Path);
+            new Ancestry(Recovery.IdOf(restored.Identity), Ancestors: []).Save(folder!.Path);
             using var audit = AuditLog.Of(data, Node);
             await audit.RecordAsync(AuditAction.OfUser("restore", json => WriteAuditDetails(json, restored)));
 

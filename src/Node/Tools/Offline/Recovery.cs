@@ -25,7 +25,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <para>
 /// The fork matters for tables without a leader, whose replicas other nodes may bring into the new cluster. For
 /// example, the chosen log ends at revision 100, and another node has a replica of a table that was created at 105. The
-/// fork 100 tells that node that the table no longer exists. <c>ReplicaLineage</c> is the file that lists each former
+/// fork 100 tells that node that the table no longer exists. <c>Ancestry</c> is the file that lists each former
 /// cluster with its fork.
 /// </para>
 /// </remarks>
@@ -261,14 +261,14 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));
         SmallFile.Replace(disk, DataFolder.UnfinishedRecoveryOf(chosen.Path, identity.Epoch), []);
 
-        // A lineage names a former cluster by its history id: its cluster id XOR the random number (Origin) that it
+        // An ancestry names a former cluster by its history id: its cluster id XOR the random number (Nonce) that it
         // drew at its creation.
-        var oldHistoryId = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
+        var oldHistoryId = IdOf(before) ^ (chosen.Members?.Nonce ?? 0);
 
-        // Save the lineage before the identity. A node with the new id but without the lineage would treat its replica
-        // as another cluster's.
-        ReplicaLineage
-            .Of(IdOf(identity), parent: oldHistoryId, chosen.Last.Index, before.Epoch, ReplicaLineage.Load(chosen.Path))
+        // Save the ancestry before the identity. A node with the new id but without the ancestry would treat its
+        // replica as another cluster's.
+        Ancestry
+            .Of(IdOf(identity), parent: oldHistoryId, chosen.Last.Index, before.Epoch, Ancestry.Load(chosen.Path))
             .Save(chosen.Path);
 
         // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
@@ -353,16 +353,16 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         DateTimeOffset now
     )
     {
-        var lineage = ReplicaLineage.Load(chosen.Path)!;
+        var ancestry = Ancestry.Load(chosen.Path)!;
         if (!raises && !MayHaveLeaderlessTables(chosen))
         {
             // Only tables without a leader need the fork. There are none, so record that nothing is shared, which saves
             // opening the rows.
-            lineage.ForkedAt(revision: 0).Save(chosen.Path);
+            ancestry.ForkedAt(revision: 0).Save(chosen.Path);
             return null;
         }
 
-        lineage.ForkedAt(fork).Save(chosen.Path);
+        ancestry.ForkedAt(fork).Save(chosen.Path);
         await using var storage = await OpenAsync(chosen, identity);
         var stateVersion = storage.Newest.Configuration.StateVersion;
         return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
@@ -417,7 +417,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     }
 
     private static string DescribeHistory(SurvivingFolder folder) =>
-        folder.Lineage is { HasWrites: true } lineage
-            ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.EarliestWriteTime):u}"
+        folder.HistorySpan is { HasWrites: true } span
+            ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(span.EarliestWriteTime):u}"
             : $"{folder.Path} knows no write";
 }

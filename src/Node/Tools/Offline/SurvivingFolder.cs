@@ -43,7 +43,7 @@ internal sealed record SurvivingFolder(string Path)
     /// The times of the cluster's first write and of this folder's last one. They tell two histories apart: if a
     /// majority restarted with empty disks, its first write is later than writes that an old folder has.
     /// </summary>
-    public Lineage Lineage { get; init; }
+    public HistorySpan HistorySpan { get; init; }
 
     /// <summary>Which folder has the rows, and whether the node was being rebuilt.</summary>
     public StorePointer? Pointer { get; init; }
@@ -110,9 +110,9 @@ internal sealed record SurvivingFolder(string Path)
     /// <exception cref="IOException">The log can't be read.</exception>
     public bool DivergesFrom(SurvivingFolder other)
     {
-        if (Lineage.HasWrites || !other.Lineage.HasWrites)
+        if (HistorySpan.HasWrites || !other.HistorySpan.HasWrites)
         {
-            return Lineage.Contradicts(other.Lineage);
+            return HistorySpan.Contradicts(other.HistorySpan);
         }
 
         // The other folder has applied a write, say at 10:00, and this one has applied none. If they are of one
@@ -124,7 +124,7 @@ internal sealed record SurvivingFolder(string Path)
                 || (
                     finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command } entry }
                     && Malformed.FindError(entry) is null
-                    && EntryCodec.ReadHeader(entry.Payload.Span).Time <= other.Lineage.EarliestWriteTime
+                    && EntryCodec.ReadHeader(entry.Payload.Span).Time <= other.HistorySpan.EarliestWriteTime
                 )
             );
     }
@@ -241,7 +241,7 @@ internal sealed record SurvivingFolder(string Path)
         found = found with
         {
             Last = rows.Index > last.Index ? new LogPosition(rows.Index, rows.Term) : last,
-            Lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Time),
+            HistorySpan = new HistorySpan(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Time),
             AppliedIndex = Math.Max(rows.Index, new CommitMarker(LocalDisk.Instance, Path).Read()?.Index ?? 0),
         };
         return rows.Index > last.Index && !((pointer.HasAside || AbandonedFrom is not null) && Term >= rows.Term)

@@ -152,7 +152,7 @@ public sealed class ForwardingQueueTests : IDisposable
     {
         var key = new IdempotencyOptions("once", default, 60_000, 100);
         var put = TestCluster.Put("a", new string('a', 64 << 10));
-        var keyed = new ProposalBatch([EntryCodec.EncodeFramed(key, [], put)], _patience);
+        var keyed = new ProposalBatch([EntryCodec.EncodeInEnvelope(key, [], put)], _patience);
         var frames = Channel.CreateUnbounded<(ProposalBatch Batch, TaskCompletionSource<Proposal[]?[]> Answer)>();
         _leader.OnPropose = batches =>
         {

@@ -287,7 +287,7 @@ public sealed class LockModelTests
             var given = Given(fences);
             if (given.Length > 0)
             {
-                transaction = EntryCodec.EncodeFramed(
+                transaction = EntryCodec.EncodeInEnvelope(
                     null,
                     [.. given.Select(fence => new Fence(fence.Lock, fence.Number))],
                     transaction

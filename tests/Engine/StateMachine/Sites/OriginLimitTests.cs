@@ -49,7 +49,7 @@ public sealed class OriginLimitTests : IDisposable
         UseOrigin(spare: LastSpare + 1);
         var put = new Operation.Put(Table, Bytes("full"), Bytes("{}"), SystemTables.ContentType);
         var key = new IdempotencyOptions("key", RequestHash: 0, KeepForMs: 60_000, KeepAtMost: 100);
-        var request = EntryCodec.EncodeFramed(key, [], EntryCodec.EncodeTransaction(Transaction.Of(put)));
+        var request = EntryCodec.EncodeInEnvelope(key, [], EntryCodec.EncodeTransaction(Transaction.Of(put)));
 
         AssertRejected(_store.DoEncoded(request));
         UseOrigin(spare: null);

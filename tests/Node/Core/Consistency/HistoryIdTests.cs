@@ -100,10 +100,10 @@ public sealed class HistoryIdTests
     }
 
     [Fact]
-    public void Origin_is_encoded_behind_the_state_version()
+    public void Nonce_is_encoded_behind_the_state_version()
     {
         var members = ClusterConfiguration.Initial([TestCluster.NewMember("n1")]).Members;
-        var configuration = new ClusterConfiguration(members, 6) { Origin = 0x8807060504030201 };
+        var configuration = new ClusterConfiguration(members, 6) { Nonce = 0x8807060504030201 };
 
         var bytes = ConfigurationCodec.Encode(configuration);
 

@@ -40,7 +40,7 @@ public sealed class IncrementTests : IDisposable
         (transaction, key) =>
             key == 0
                 ? transaction
-                : EntryCodec.EncodeFramed(
+                : EntryCodec.EncodeInEnvelope(
                     new IdempotencyOptions($"key {key}", (UInt128)key, KeepForMs: 1, KeepAtMost: 9),
                     [],
                     transaction
@@ -132,7 +132,7 @@ public sealed class IncrementTests : IDisposable
     }
 
     private static byte[] Keyed(int number) =>
-        EntryCodec.EncodeFramed(
+        EntryCodec.EncodeInEnvelope(
             new IdempotencyOptions($"key {number:d3}", (UInt128)number, KeepForMs: 60_000, KeepAtMost: 1000),
             [],
             EntryCodec.EncodeTransaction(Entries.Put("k", $"v {number}"))

@@ -330,10 +330,7 @@ public sealed class FolderGuardTests
     private static async Task RecoverAsync(TestCopies copies, long fork, params int[] nodes)
     {
         await Task.WhenAll(nodes.Select(node => copies[node].StopAsync()));
-        ReplicaLineage
-            .Of(Recovered, Former, ForkIndex, parentEpoch: 1, earlier: null)
-            .ForkedAt(fork)
-            .Save(copies[1].Data);
+        Ancestry.Of(Recovered, Former, ForkIndex, parentEpoch: 1, earlier: null).ForkedAt(fork).Save(copies[1].Data);
         foreach (var node in nodes)
         {
             copies[node].HistoryId = Recovered;

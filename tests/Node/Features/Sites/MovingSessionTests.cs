@@ -143,7 +143,7 @@ public sealed class MovingSessionTests
         var absent = await us.GetAsync(Row, "Raft-Site: home");
 
         Assert.True(SessionToken.TryParse(absent["Raft-Session"].AsSpan(OneSite), out var ofHome));
-        Assert.Equal((404, OwnOf(eu).Lineage), (absent.Status, ofHome.Site.Lineage));
+        Assert.Equal((404, OwnOf(eu).FirstId), (absent.Status, ofHome.Site.FirstId));
         Assert.Equal(404, (await us.GetAsync(Row, Of(absent))).Status);
     }
 
@@ -408,7 +408,7 @@ public sealed class MovingSessionTests
         token with
         {
             ClusterId = 7,
-            Site = token.Site with { Lineage = token.Site.Lineage + 1 },
+            Site = token.Site with { FirstId = token.Site.FirstId + 1 },
         };
 
     private static string Changed(string header, Func<SessionToken, SessionToken> change)

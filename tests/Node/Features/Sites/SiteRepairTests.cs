@@ -46,7 +46,7 @@ public sealed class SiteRepairTests
             () => eu.RowsOf().Count == 10 + writesSince && older.RowsOf().Count == 10 + writesSince
         );
         Assert.NotEqual(OwnOf(us).Id, OwnOf(older).Id);
-        Assert.Equal(OwnOf(us).Lineage, OwnOf(older).Lineage);
+        Assert.Equal(OwnOf(us).FirstId, OwnOf(older).FirstId);
     }
 
     [Theory]

@@ -87,12 +87,12 @@ public sealed class SelectionTests
     public async Task Node_on_a_new_disk_judges_no_page_token_before_it_has_caught_up()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.SessionOrigin = ulong.MaxValue;
+        node.Consensus.SessionNonce = ulong.MaxValue;
         await node.PutAsync("a", "1");
         await node.PutAsync("b", "2");
         var page = $"/v1/kv?limit=1&after={(await node.GetAsync("/v1/kv?limit=1")).Json.GetProperty("next")}";
 
-        (node.Consensus.SessionOrigin, node.Consensus.IsCutOff) = (null, true);
+        (node.Consensus.SessionNonce, node.Consensus.IsCutOff) = (null, true);
 
         Assert.Equal(503, (await node.GetAsync(page, "Raft-Wait: 1ms")).Status);
     }

@@ -149,13 +149,13 @@ internal sealed class ModelStore : IStateMachine
 
     private Outcome Apply(TransactionView view)
     {
-        if (view.Frame is not { } frame)
+        if (view.Envelope is not { } envelope)
         {
             return Run(view);
         }
 
-        Assert.Empty(frame.Fences);
-        if (frame.Key is not { } terms)
+        Assert.Empty(envelope.Fences);
+        if (envelope.Key is not { } terms)
         {
             return Run(view);
         }

@@ -88,7 +88,7 @@ public sealed class ScheduleTests
     [Fact]
     public void Row_is_left_after_its_limit_of_operations_or_unknown_outcomes()
     {
-        var keys = new Generation("register/a", 10);
+        var keys = new RotatingKey("register/a", 10);
         for (var at = 0; at < 10; at++)
         {
             Assert.Equal("register/a/1", keys.Key);

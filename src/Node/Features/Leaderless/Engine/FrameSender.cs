@@ -13,13 +13,13 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// <param name="ReceiverMark">
 /// The highest mark that it remembers of the receiver. A receiver whose folder is behind that was rolled back.
 /// </param>
-/// <param name="Lineage">The histories from which the cluster was recovered; null when the sender knows none.</param>
+/// <param name="Ancestry">The histories from which the cluster was recovered; null when the sender knows none.</param>
 internal sealed record FrameSender(
     string Node,
     ulong History,
     FolderMark SenderMark,
     FolderMark ReceiverMark,
-    ReplicaLineage? Lineage
+    Ancestry? Ancestry
 )
 {
     /// <summary>Decodes the sender of a frame; null for no bytes, as from a node before 0.4.0.</summary>
@@ -37,7 +37,7 @@ internal sealed record FrameSender(
             History: reader.U64(),
             SenderMark: FolderMark.Read(ref reader),
             ReceiverMark: FolderMark.Read(ref reader),
-            Lineage: reader.U8() == 0 ? null : ReplicaLineage.Read(ref reader)
+            Ancestry: reader.U8() == 0 ? null : Ancestry.Read(ref reader)
         );
     }
 
@@ -59,8 +59,8 @@ internal sealed record FrameSender(
         writer.Write(History);
         SenderMark.Write(writer);
         ReceiverMark.Write(writer);
-        writer.Write(Lineage is not null);
-        Lineage?.Write(writer);
+        writer.Write(Ancestry is not null);
+        Ancestry?.Write(writer);
         return bytes.ToArray();
     }
 }

@@ -52,8 +52,8 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     }
 
     /// <summary>
-    /// Whether a single write with the request's key was sent to another site before. <c>SharedHandlers</c> asks before it
-    /// reads the body: at the home, only such a retry needs <c>HomeWrite</c>.
+    /// Whether a single write with the request's key was sent to another site before. <c>SharedHandlers</c> asks before
+    /// it reads the body: at the home, only such a retry needs <c>HomeWrite</c>.
     /// </summary>
     public static bool WasSent(RequestContext request)
     {
@@ -102,7 +102,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             var marker = new Transaction(Requires: [requirement], If: [], Then: [], Else: []);
             outcome = await ProposeAsync(
                 request.Node,
-                EntryCodec.EncodeFramed(key: Marker, fences: [], EntryCodec.EncodeTransaction(marker)),
+                EntryCodec.EncodeInEnvelope(key: Marker, fences: [], EntryCodec.EncodeTransaction(marker)),
                 deadline
             );
             if (outcome is null)

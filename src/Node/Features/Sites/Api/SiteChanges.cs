@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 /// <param name="name">The name of the requesting site.</param>
 /// <param name="id">Its id; 0 if not specified.</param>
-/// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
+/// <param name="firstId">The id that a restore keeps; null if not specified.</param>
 /// <param name="accepted">
 /// What it has sent in its header <c>Accept</c>. <c>Format</c> is the newest page format that it can read. <c>List</c>
 /// identifies the list of this site's shared tables that it has cached, so that only changes to that list are sent;
@@ -22,7 +22,7 @@ internal sealed class SiteChanges(
     RequestContext request,
     string name,
     ulong id,
-    ulong? lineage,
+    ulong? firstId,
     (byte Format, ulong? List, PageOptions Options) accepted
 )
 {
@@ -274,8 +274,8 @@ internal sealed class SiteChanges(
             return new Problem(ProblemCode.Conflict, ShareAdvice.OfSuspended(localSite));
         }
 
-        // A site's id is 0 until the first contact. After that, another lineage means another cluster of that name.
-        if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
+        // A site's id is 0 until the first contact. After that, another first id means another cluster of that name.
+        if (site.Id != 0 && (firstId ?? site.FirstId) != site.FirstId)
         {
             return new Problem(
                 ProblemCode.Conflict,

@@ -192,7 +192,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         // Continue at the newest revision. With Copied empty, the link copies every table again.
         var restarted = storedOther.WithId(head.Site.Id) with
         {
-            Lineage = head.Site.Lineage,
+            FirstId = head.Site.FirstId,
             Position = head.Revision,
             Mark = null,
             Copied = [],

@@ -85,10 +85,10 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
             throw new LinkException(LinkReason.OtherSite, $"the cluster at its address is called {head.Site.Name}");
         }
 
-        // A site's lineage is the first id that it ever had. A restore changes the id and keeps the lineage, so another
-        // lineage means another cluster. The site's row has 0 for both until the link has stored the first response.
+        // A restore changes a site's id and keeps its first id, so another first id means another cluster. The site's
+        // row has 0 for both until the link has stored the first response.
         var hasRespondedBefore = site.Id != 0;
-        if (hasRespondedBefore && head.Site.Lineage != site.Lineage)
+        if (hasRespondedBefore && head.Site.FirstId != site.FirstId)
         {
             throw new LinkException(
                 LinkReason.OtherSite,

@@ -99,7 +99,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             HttpMethod.Get,
             At(
                 url,
-                $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.Lineage)}&{query}"
+                $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.FirstId)}&{query}"
             )
         );
         // The newest page format that this site accepts, and the id of the cached list of the other site's tables (0

@@ -21,9 +21,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// <item>A has applied all changes of a third site C, up to a point at which C had revision 120 of B. C passes on the
 /// changes of B, and reports how far it has them. That is a relayed position.</item>
 /// </list>
-/// A <c>SitePosition</c> is a revision of one site, which it names by the site's lineage: the site's first id, whose
-/// upper 32 bits are a hash of the site's name. A <see cref="SiteRow"/> has the <c>Id</c> 0 and no lineage until its
-/// site has responded for the first time.
+/// A <c>SitePosition</c> is a revision of one site, which it names by the site's first id, whose upper 32 bits are a
+/// hash of the site's name. A <see cref="SiteRow"/> has the <c>Id</c> 0 and no first id until its site has responded
+/// for the first time.
 /// </remarks>
 internal sealed class SiteProgress
 {
@@ -33,7 +33,7 @@ internal sealed class SiteProgress
     private readonly Dictionary<string, Table> _sharedTables;
 
     /// <summary>The names of the sites that are linked with this one, or with one of those.</summary>
-    private readonly Dictionary<ulong, string> _namesByLineage = [];
+    private readonly Dictionary<ulong, string> _namesByFirstId = [];
 
     public SiteProgress(IRowReader rows, Definitions definitions)
     {
@@ -49,13 +49,13 @@ internal sealed class SiteProgress
             .Concat(_links.Select(static link => link.Site.Name))
             .ToHashSet(StringComparer.Ordinal);
 
-        // Operators and table definitions know a site by its name, and positions by its lineage. The hash in a lineage
-        // can't be reversed, so try each known name on it.
+        // Operators and table definitions know a site by its name, and positions by its first id. The hash in a first
+        // id can't be reversed, so try each known name on it.
         foreach (var position in _links.SelectMany(static link => link.Positions))
         {
-            if (names.FirstOrDefault(name => IsNamed(position.Lineage, name)) is { } name)
+            if (names.FirstOrDefault(name => IsNamed(position.FirstId, name)) is { } name)
             {
-                _namesByLineage[position.Lineage] = name;
+                _namesByFirstId[position.FirstId] = name;
             }
         }
     }
@@ -96,7 +96,7 @@ internal sealed class SiteProgress
     public bool IsShared(string table) => _sharedTables.ContainsKey(table);
 
     /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
-    public string? NameOf(ulong lineage) => _namesByLineage.GetValueOrDefault(lineage) ?? NameOfNewLink(lineage);
+    public string? NameOf(ulong firstId) => _namesByFirstId.GetValueOrDefault(firstId) ?? NameOfNewLink(firstId);
 
     /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
     /// <param name="seen">The session's positions.</param>
@@ -110,7 +110,7 @@ internal sealed class SiteProgress
         var shared = _sharedTables.GetValueOrDefault(table);
         foreach (var position in seen)
         {
-            if (NameOf(position.Lineage) is not { } name)
+            if (NameOf(position.FirstId) is not { } name)
             {
                 continue;
             }
@@ -134,21 +134,21 @@ internal sealed class SiteProgress
         if (!tables.TrueForAll(new Link(third).Follows))
         {
             // The link skips the changes of some table, so its position promises nothing.
-            return new SitePosition(third.Lineage, third.Id, Revision: 0, Time: 0);
+            return new SitePosition(third.FirstId, third.Id, Revision: 0, Time: 0);
         }
 
         // Mark is the link's position. While the third site is idle, the last position before that (IdleSince) is
         // reported. Otherwise each stored position would make the requester store one too, and no site would ever rest.
         var mark = third.IdleSince ?? third.Mark;
-        return new SitePosition(third.Lineage, third.Id, mark?.Revision ?? 0, mark?.Time ?? 0);
+        return new SitePosition(third.FirstId, third.Id, mark?.Revision ?? 0, mark?.Time ?? 0);
     }
 
-    /// <summary>Whether a lineage belongs to the site with this name.</summary>
-    private static bool IsNamed(ulong lineage, string name) => lineage >> 32 == SiteNames.HashOf(name);
+    /// <summary>Whether a first id belongs to the site with this name.</summary>
+    private static bool IsNamed(ulong firstId, string name) => firstId >> 32 == SiteNames.HashOf(name);
 
-    /// <summary>Finds a lineage's site among those that have never responded, by the hash of its name.</summary>
-    private string? NameOfNewLink(ulong lineage) =>
-        Array.Find(_links, link => link.Site.Id == 0 && IsNamed(lineage, link.Site.Name))?.Site.Name;
+    /// <summary>Finds a first id's site among those that have never responded, by the hash of its name.</summary>
+    private string? NameOfNewLink(ulong firstId) =>
+        Array.Find(_links, link => link.Site.Id == 0 && IsNamed(firstId, link.Site.Name))?.Site.Name;
 
     /// <summary>
     /// Whether some link has reached what a session has seen at one site. If a table is given, that link must also
@@ -179,7 +179,7 @@ internal sealed class SiteProgress
 
         /// <summary>The position in that site's log, followed by the positions that it has relayed.</summary>
         public SitePosition[] Positions { get; } =
-        [new(site.Lineage, site.Id, site.Position, site.Mark?.Time ?? 0), .. site.Relayed ?? []];
+        [new(site.FirstId, site.Id, site.Position, site.Mark?.Time ?? 0), .. site.Relayed ?? []];
 
         /// <summary>
         /// Whether the link applies a table's changes, which it does once the initial copy is complete. <c>Base</c> and

@@ -24,9 +24,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// a table's changes, its entry stays, with <c>LocalBase</c> 0.
 /// </param>
 /// <param name="Id">The id of the history in which <c>Position</c> counts; 0 before its first response.</param>
-/// <param name="Lineage">
-/// Its first id; 0 before its first response. A restore changes <c>Id</c> and keeps this, so a different value means
-/// another cluster of the same name. It is unrelated to <c>TableLineage</c>.
+/// <param name="FirstId">
+/// 0 before its first response. A restore changes <c>Id</c> and keeps this, so a different value means another cluster
+/// of the same name.
 /// </param>
 /// <param name="Confirmed">The revision of this cluster up to which it has confirmed the changes.</param>
 /// <param name="Format">The newest format of pages (the responses to a link) that it has reported to accept.</param>
@@ -35,7 +35,7 @@ internal sealed record SiteRow(
     long Position,
     ImmutableArray<CopiedTable> Copied,
     ulong Id = 0,
-    ulong Lineage = 0,
+    [property: JsonPropertyName("lineage")] ulong FirstId = 0,
     long Confirmed = 0,
     byte Format = PageFormats.First
 )

@@ -30,7 +30,7 @@ internal static class SiteFeed
         var copy = call.Query.Take("copy");
         var after = call.Query.Take("after") ?? "";
         var id = call.Query.Take("id");
-        var lineage = call.Query.Take("lineage");
+        var firstId = call.Query.Take("lineage");
         var from = Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue);
         var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
         var digestProblem = call.Query.TakeFlag("digest", out var isDigest);
@@ -41,7 +41,7 @@ internal static class SiteFeed
             ?? Require(from is not null, "from", "a revision, from 1 on")
             ?? Require(at is not null, "at", "a revision, from 1 on")
             ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
-            ?? Require(lineage is null || SiteIds.Read(lineage) is not null, "lineage", "16 hexadecimal digits")
+            ?? Require(firstId is null || SiteIds.Read(firstId) is not null, "lineage", "16 hexadecimal digits")
             ?? Require(
                 copy is null || TableNames.IsValid(copy),
                 "copy",
@@ -52,7 +52,7 @@ internal static class SiteFeed
                 "after",
                 "the position at which the page before ended, in base64"
             );
-        var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(lineage), AcceptedBy(call));
+        var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(firstId), AcceptedBy(call));
         if (problem is not null)
         {
             return call.RejectAsync(problem);

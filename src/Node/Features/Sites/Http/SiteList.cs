@@ -31,7 +31,7 @@ internal static class SiteList
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
             localSite?.Name,
-            localSite is null ? null : SiteIds.Text(localSite.Lineage),
+            localSite is null ? null : SiteIds.Text(localSite.FirstId),
             Product.Version,
             open,
             lost,
@@ -74,7 +74,7 @@ internal static class SiteList
             tables,
             rejected,
             Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
-            Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
+            Lineage: row.Id == 0 ? null : SiteIds.Text(row.FirstId),
             HeardMsAgo: link.LastResponseAt is { } respondedAt
                 ? (long)time.GetElapsedTime(respondedAt).TotalMilliseconds
                 : null,

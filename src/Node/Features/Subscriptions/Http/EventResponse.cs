@@ -16,14 +16,14 @@ internal sealed class EventResponse
     private static readonly TimeSpan _maxStall = TimeSpan.FromSeconds(30);
 
     // The response's JSON with a placeholder for each event, and the events with the offsets of their placeholders.
-    private readonly ArrayBufferWriter<byte> _frame = new(256);
+    private readonly ArrayBufferWriter<byte> _template = new(256);
     private readonly List<(int At, ReadOnlyMemory<byte> Json)> _events = [];
 
     /// <summary>Responds with the JSON members that <paramref name="write"/> writes.</summary>
     public static async ValueTask EndAsync(Call call, Action<Utf8JsonWriter, EventResponse> write)
     {
         var response = new EventResponse();
-        using (var json = new Utf8JsonWriter(response._frame, JsonText.Options))
+        using (var json = new Utf8JsonWriter(response._template, JsonText.Options))
         {
             json.WriteStartObject();
             write(json, response);
@@ -64,18 +64,18 @@ internal sealed class EventResponse
         }
     }
 
-    /// <summary>The response's bytes in order: the frame, with each placeholder replaced by its event.</summary>
+    /// <summary>The response's bytes in order: the template, with each placeholder replaced by its event.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> Segments()
     {
         var from = 0;
         foreach (var (at, json) in _events)
         {
-            yield return _frame.WrittenMemory[from..at];
+            yield return _template.WrittenMemory[from..at];
             yield return json;
             from = at + 1;
         }
 
-        yield return _frame.WrittenMemory[from..];
+        yield return _template.WrittenMemory[from..];
     }
 
     /// <summary>Writes the segments, and flushes after each full chunk.</summary>

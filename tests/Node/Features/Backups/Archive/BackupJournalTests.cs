@@ -22,15 +22,15 @@ public sealed class BackupJournalTests : IDisposable
         File.WriteAllText(_folder.Sub(BackupJournal.FileName), string.Concat(lines) + "\nFor");
         var journal = new BackupJournal(_folder.Path);
         journal.Claim(files[^1]);
-        Assert.Equal(FileOrigin.Own, new BackupJournal(_folder.Path).OriginOf(files[^1]));
+        Assert.Equal(FileVerdict.Own, new BackupJournal(_folder.Path).VerdictOf(files[^1]));
 
         journal.Update(
-            new Dictionary<ArchivedFile, FileOrigin> { [files[1]] = FileOrigin.Foreign },
+            new Dictionary<ArchivedFile, FileVerdict> { [files[1]] = FileVerdict.Foreign },
             isGone: name => name != files[0].Name
         );
         Assert.Equal(
-            [FileOrigin.Own, FileOrigin.Foreign, null, FileOrigin.Own],
-            files[..3].Append(files[^1]).Select(new BackupJournal(_folder.Path).OriginOf)
+            [FileVerdict.Own, FileVerdict.Foreign, null, FileVerdict.Own],
+            files[..3].Append(files[^1]).Select(new BackupJournal(_folder.Path).VerdictOf)
         );
     }
 
@@ -54,8 +54,8 @@ public sealed class BackupJournalTests : IDisposable
 
         const int oldestNamed = segments - BackupJournal.RecentFiles + 1;
         ArchivedFile[] files = [Segment("n1", oldestNamed - 1), Segment("n1", oldestNamed), Segment("n1", segments)];
-        Assert.Equal([null, FileOrigin.Own, FileOrigin.Own], files.Select(journal.OriginOf));
-        Assert.Equal(FileOrigin.Unproven, journal.OriginOf(Segment("n2", 4)));
+        Assert.Equal([null, FileVerdict.Own, FileVerdict.Own], files.Select(journal.VerdictOf));
+        Assert.Equal(FileVerdict.Unproven, journal.VerdictOf(Segment("n2", 4)));
         Assert.True(journal.IsIncomplete(half));
 
         journal.Claim(Segment("n1", segments + 1));

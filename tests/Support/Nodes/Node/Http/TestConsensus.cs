@@ -90,7 +90,7 @@ internal sealed partial class TestConsensus(
 
     public int StateVersion { get; set; }
 
-    public ulong? SessionOrigin { get; set; } = 0;
+    public ulong? SessionNonce { get; set; } = 0;
 
     /// <summary>The highest state version that <see cref="AllowAsync"/> allows.</summary>
     public int MaxStateVersion { get; set; } = int.MaxValue;

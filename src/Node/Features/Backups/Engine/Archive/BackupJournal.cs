@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// of another history: that of an earlier cluster with the same name, or one that was lost when the cluster's disks
 /// were replaced by old copies.
 /// </summary>
-internal enum FileOrigin
+internal enum FileVerdict
 {
     /// <summary>The node wrote it from the history that it has now, so it may build on it and remove it.</summary>
     Own,
@@ -26,14 +26,14 @@ internal enum FileOrigin
 
 /// <summary>
 /// Remembers across restarts which files in the store (the backup folder or bucket) this node wrote, and which of its
-/// uploads were completed. Each file's entry has its <see cref="FileOrigin"/>. Thread-safe.
+/// uploads were completed. Each file's entry has its <see cref="FileVerdict"/>. Thread-safe.
 /// </summary>
 /// <remarks>
 /// The node calls <see cref="Claim"/> before each upload, and <see cref="Confirm"/> after it. After each listing of the
-/// store, <see cref="FileOwnership"/> judges the other files, and passes their origins to <see cref="Update"/>.
+/// store, <see cref="FileOwnership"/> judges the other files, and passes their verdicts to <see cref="Update"/>.
 /// <para>
 /// The journal is a file in the data folder. If that folder is replaced by an old copy, the node therefore no longer
-/// takes the later backups for its own. An entry is a line <c>ORIGIN NAME</c>, and optionally a line <c>Length BYTES
+/// takes the later backups for its own. An entry is a line <c>VERDICT NAME</c>, and optionally a line <c>Length BYTES
 /// NAME</c>. Later lines override earlier ones.
 /// </para>
 /// <para>
@@ -109,20 +109,20 @@ internal sealed class BackupJournal(string dataFolder)
         }
     }
 
-    /// <summary>The recorded origin of a backup; null if the journal does not know it.</summary>
-    public FileOrigin? OriginOf(ArchivedFile file)
+    /// <summary>The recorded verdict on a backup; null if the journal does not know it.</summary>
+    public FileVerdict? VerdictOf(ArchivedFile file)
     {
         lock (_gate)
         {
             Load();
             if (_entries.TryGetValue(file.Name, out var entry))
             {
-                return entry.Origin;
+                return entry.Verdict;
             }
 
             var isCovered =
                 file.IsSegment && _coveredUpTo.TryGetValue(file.Prefix, out var upTo) && file.Revision <= upTo;
-            return isCovered ? FileOrigin.Unproven : null;
+            return isCovered ? FileVerdict.Unproven : null;
         }
     }
 
@@ -142,7 +142,7 @@ internal sealed class BackupJournal(string dataFolder)
         lock (_gate)
         {
             Load();
-            return _entries.GetValueOrDefault(file.Name) is { Origin: FileOrigin.Own, Length: { } length }
+            return _entries.GetValueOrDefault(file.Name) is { Verdict: FileVerdict.Own, Length: { } length }
                 && length != file.Bytes;
         }
     }
@@ -162,11 +162,11 @@ internal sealed class BackupJournal(string dataFolder)
         {
             Load();
             var own = _entries
-                .Values.Where(entry => entry is { Origin: FileOrigin.Own, Length: not Unconfirmed })
+                .Values.Where(entry => entry is { Verdict: FileVerdict.Own, Length: not Unconfirmed })
                 .Select(entry => entry.File)
                 .ToList();
             var fullAt = own.FindLastIndex(file => file.IsFull);
-            if (fullAt < 0 || _entries.Values.Any(entry => entry.Origin == FileOrigin.Foreign))
+            if (fullAt < 0 || _entries.Values.Any(entry => entry.Verdict == FileVerdict.Foreign))
             {
                 return null;
             }
@@ -199,15 +199,15 @@ internal sealed class BackupJournal(string dataFolder)
     }
 
     /// <summary>Records a file as this node's before its upload, so that no crash leaves it unproven.</summary>
-    public void Claim(ArchivedFile file) => Append(new Entry(file, FileOrigin.Own, Unconfirmed));
+    public void Claim(ArchivedFile file) => Append(new Entry(file, FileVerdict.Own, Unconfirmed));
 
     /// <summary>Records that the store has confirmed the upload of a claimed file, with its length.</summary>
-    public void Confirm(ArchivedFile file) => Append(new Entry(file, FileOrigin.Own, file.Bytes));
+    public void Confirm(ArchivedFile file) => Append(new Entry(file, FileVerdict.Own, file.Bytes));
 
     /// <summary>Records what a listing has shown, atomically, and forgets backups that are long gone.</summary>
-    /// <param name="changes">New origins, which replace those recorded under the same names.</param>
+    /// <param name="changes">New verdicts, which replace those recorded under the same names.</param>
     /// <param name="isGone">Whether the listing would have shown a name, and has not.</param>
-    public void Update(IReadOnlyDictionary<ArchivedFile, FileOrigin> changes, Func<string, bool> isGone)
+    public void Update(IReadOnlyDictionary<ArchivedFile, FileVerdict> changes, Func<string, bool> isGone)
     {
         lock (_gate)
         {
@@ -219,21 +219,21 @@ internal sealed class BackupJournal(string dataFolder)
             // goes at once, or it would also cover those of the next cluster that uses this store.
             Retain((entry, at) => !isGone(entry.File.Name) || (at >= recentFrom && !entry.CoversOlderSegments));
 
-            // 2. Record the new origins.
-            foreach (var (file, origin) in changes)
+            // 2. Record the new verdicts.
+            foreach (var (file, verdict) in changes)
             {
-                _entries[file.Name] = new Entry(file, origin, Length: null);
+                _entries[file.Name] = new Entry(file, verdict, Length: null);
             }
 
             // 3. If the segment at revision 500 has just become Unproven, the node's entry for 490 must follow.
-            // Otherwise OriginOf would still find that entry, and return Own.
+            // Otherwise VerdictOf would still find that entry, and return Own.
             FindCoveredSegments();
             foreach (var (name, entry) in _entries.Where(each => IsCoveredByChange(each.Value)).ToList())
             {
-                _entries[name] = entry with { Origin = FileOrigin.Unproven };
+                _entries[name] = entry with { Verdict = FileVerdict.Unproven };
             }
 
-            // 4. Save any change of an origin at once. Entries that were merely forgotten can wait.
+            // 4. Save any change of a verdict at once. Entries that were merely forgotten can wait.
             if (changes.Count > 0 || _coveredUpTo.Count != coveredNodesBefore || IsNew)
             {
                 _isNew = false;
@@ -244,9 +244,9 @@ internal sealed class BackupJournal(string dataFolder)
         }
 
         bool IsCoveredByChange(Entry entry) =>
-            entry is { Origin: FileOrigin.Own, File.IsSegment: true }
+            entry is { Verdict: FileVerdict.Own, File.IsSegment: true }
             && changes.Any(change =>
-                change is { Value: not FileOrigin.Own, Key.IsSegment: true }
+                change is { Value: not FileVerdict.Own, Key.IsSegment: true }
                 && change.Key.Prefix == entry.File.Prefix
                 && change.Key.Revision >= entry.File.Revision
             );
@@ -258,8 +258,8 @@ internal sealed class BackupJournal(string dataFolder)
         {
             Load();
 
-            // A listing during the upload may have given the file another origin, which must stay.
-            if (_entries.GetValueOrDefault(entry.File.Name) is { Origin: not FileOrigin.Own })
+            // A listing during the upload may have given the file another verdict, which must stay.
+            if (_entries.GetValueOrDefault(entry.File.Name) is { Verdict: not FileVerdict.Own })
             {
                 return;
             }
@@ -297,9 +297,9 @@ internal sealed class BackupJournal(string dataFolder)
                 _isNew = true;
                 break;
             case [var word, var name]
-                when Enum.TryParse<FileOrigin>(word, out var origin)
+                when Enum.TryParse<FileVerdict>(word, out var verdict)
                     && ArchivedFile.Parse(name, history: "", bytes: 0) is { } file:
-                Remember(new Entry(file, origin, _entries.GetValueOrDefault(name)?.Length));
+                Remember(new Entry(file, verdict, _entries.GetValueOrDefault(name)?.Length));
                 break;
             case [LengthWord, var number, var name]
                 when long.TryParse(number, CultureInfo.InvariantCulture, out var length)
@@ -323,13 +323,13 @@ internal sealed class BackupJournal(string dataFolder)
         _addedSinceDrop += _entries.Count - before;
     }
 
-    /// <summary>Keeps only the newest segments of each node and origin, and all unconfirmed uploads.</summary>
+    /// <summary>Keeps only the newest segments of each node and verdict, and all unconfirmed uploads.</summary>
     private void DropOldSegments()
     {
         _addedSinceDrop = 0;
         var old = _entries
             .Values.Where(each => each.File.IsSegment && each.Length != Unconfirmed)
-            .GroupBy(each => (each.File.Prefix, each.Origin), each => each.File)
+            .GroupBy(each => (each.File.Prefix, each.Verdict), each => each.File)
             .SelectMany(files => files.OrderDescending(ArchivedFile.Order).Skip(RecentFiles))
             .ToHashSet(ReferenceEqualityComparer.Instance);
         Retain((each, _) => !old.Contains(each.File));
@@ -365,19 +365,19 @@ internal sealed class BackupJournal(string dataFolder)
     }
 
     /// <summary>
-    /// What is known of one file. <c>Length</c> is null if its origin was judged from a listing, and not recorded at
-    /// its upload.
+    /// What is known of one file. <c>Length</c> is null if it was judged from a listing, and not recorded at its
+    /// upload.
     /// </summary>
-    private sealed record Entry(ArchivedFile File, FileOrigin Origin, long? Length)
+    private sealed record Entry(ArchivedFile File, FileVerdict Verdict, long? Length)
     {
-        public bool CoversOlderSegments => File.IsSegment && Origin != FileOrigin.Own;
+        public bool CoversOlderSegments => File.IsSegment && Verdict != FileVerdict.Own;
 
         /// <summary>
         /// Its text in the file. Each line starts with its line break, so a line that a crash has cut short does not
         /// spoil the next.
         /// </summary>
         public string Lines =>
-            $"\n{Origin} {File.Name}"
+            $"\n{Verdict} {File.Name}"
             + (
                 Length is null
                     ? ""

@@ -15,10 +15,10 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// writes other revisions from there: the history has forked. The two backups may be all that is left of the lost
 /// writes, so the node must neither remove them nor build on them.
 /// <para>
-/// The node's journal records a verdict for each file, its origin. <c>Own</c> means that the node wrote it in its
-/// present history. The backup at 200 is ahead of the cluster, which proves it <c>Foreign</c>. The one at 100 becomes
-/// <c>Unproven</c>, and is left alone too. Other nodes' files get no origin as long as they have the cluster's history
-/// id, a random number that each new cluster draws.
+/// The node's journal records a verdict for each file. <c>Own</c> means that the node wrote it in its present history.
+/// The backup at 200 is ahead of the cluster, which proves it <c>Foreign</c>. The one at 100 becomes <c>Unproven</c>,
+/// and is left alone too. Other nodes' files get no verdict as long as they have the cluster's history id, a random
+/// number that each new cluster draws.
 /// </para>
 /// <para>
 /// An exclusive store (an archive, or an encrypted folder) is reserved for one cluster by a marker: an empty file whose
@@ -96,8 +96,8 @@ internal sealed partial class FileOwnership(
                 return null;
             }
 
-            // No origin changes, so the journal only forgets the files that are gone.
-            journal.Update(changes: new Dictionary<ArchivedFile, FileOrigin>(), isGone: listing.Lacks);
+            // No verdict changes, so the journal only forgets the files that are gone.
+            journal.Update(changes: new Dictionary<ArchivedFile, FileVerdict>(), isGone: listing.Lacks);
             return files.FindAll(IsOfThisHistory);
         }
 
@@ -106,18 +106,18 @@ internal sealed partial class FileOwnership(
             await RemoveOtherMarkersAsync(otherMarkers, files, token);
         }
 
-        // 3. Record the origins. A file whose header was not read is judged by the markers. A cluster that has drawn no
-        // history id uses its cluster id instead, and needs no marker for this.
+        // 3. Record the verdicts. A file whose header was not read is judged by the markers. A cluster that has drawn
+        // no history id uses its cluster id instead, and needs no marker for this.
         var isStoreOfThisHistory = otherMarkers.Count == 0 && (_hasMarker || HistoryId == _owner.ClusterId);
         bool HasHistoryId(ArchivedFile file) => file.HistoryId is { } id ? id == HistoryId : isStoreOfThisHistory;
 
         // A file of another history is a danger only if a restore could confuse it with this node's own.
         var lookalikes = LookalikesIn(files);
-        RecordOrigins(listing, files, lookalikes, HasHistoryId);
+        RecordVerdicts(listing, files, lookalikes, HasHistoryId);
 
         // 4. If there are foreign files, refuse the store, or label the next files so that a restore tells them apart.
         // Then write the marker if that is due.
-        KeepApartFrom(lookalikes.FindLast(file => OriginOf(file) == FileOrigin.Foreign));
+        KeepApartFrom(lookalikes.FindLast(file => VerdictOf(file) == FileVerdict.Foreign));
         if (mustWriteMarker && !_hasMarker)
         {
             await store.WriteMarkerAsync(_owner.History, ownMarker, token);
@@ -147,19 +147,19 @@ internal sealed partial class FileOwnership(
 
     /// <summary>
     /// Whether the node may build on a file and remove it. This is valid after <see cref="SelectOwnAsync"/> has judged
-    /// a whole listing. A file that has no origin even then is either one of the node's old segments, which the journal
-    /// no longer names, or another node's file with the right history id.
+    /// a whole listing. A file that has no verdict even then is either one of the node's old segments, which the
+    /// journal no longer names, or another node's file with the right history id.
     /// </summary>
-    public bool IsOfThisHistory(ArchivedFile file) => OriginOf(file) is FileOrigin.Own or null;
+    public bool IsOfThisHistory(ArchivedFile file) => VerdictOf(file) is FileVerdict.Own or null;
 
-    private FileOrigin? OriginOf(ArchivedFile file) => journal.OriginOf(file);
+    private FileVerdict? VerdictOf(ArchivedFile file) => journal.VerdictOf(file);
 
     private bool MayBeOfOtherHistory(ArchivedFile file) =>
-        IsNewlyProvenForeign(file) || (HasNodeName(file) && OriginOf(file) is null);
+        IsNewlyProvenForeign(file) || (HasNodeName(file) && VerdictOf(file) is null);
 
     private bool HasNodeName(ArchivedFile file) => file.Prefix == _owner.Prefix;
 
-    private bool IsInDoubt(ArchivedFile file) => OriginOf(file) is null || IsNewlyProvenForeign(file);
+    private bool IsInDoubt(ArchivedFile file) => VerdictOf(file) is null || IsNewlyProvenForeign(file);
 
     /// <summary>Whether a file has a revision that this cluster has not reached.</summary>
     private bool IsAhead(ArchivedFile file) => file.Revision > source.Revision;
@@ -173,10 +173,10 @@ internal sealed partial class FileOwnership(
 
     /// <summary>Whether a file that the journal lacks, or has as this node's own, can't be of this history.</summary>
     private bool IsNewlyProvenForeign(ArchivedFile file) =>
-        OriginOf(file) switch
+        VerdictOf(file) switch
         {
             null => IsAhead(file) || PredatesItsRevision(file),
-            FileOrigin.Own => IsAhead(file),
+            FileVerdict.Own => IsAhead(file),
             _ => false,
         };
 
@@ -202,7 +202,7 @@ internal sealed partial class FileOwnership(
     {
         // The node's older files may have another id, if it wrote them before the cluster drew its history id.
         var ownIds = files
-            .Where(file => OriginOf(file) == FileOrigin.Own)
+            .Where(file => VerdictOf(file) == FileVerdict.Own)
             .Select(file => file.HistoryId)
             .Append(HistoryId)
             .ToHashSet();
@@ -211,8 +211,8 @@ internal sealed partial class FileOwnership(
         );
     }
 
-    /// <summary>Gives an origin to the files that the journal lacks, and corrects those that were wrong.</summary>
-    private void RecordOrigins(
+    /// <summary>Gives a verdict to the files that the journal lacks, and corrects those that were wrong.</summary>
+    private void RecordVerdicts(
         NodeListing listing,
         List<ArchivedFile> files,
         List<ArchivedFile> lookalikes,
@@ -229,10 +229,10 @@ internal sealed partial class FileOwnership(
             // them, and starts again with a full backup.
             foreach (var file in files.Where(IsOfThisHistory))
             {
-                changes[file] = FileOrigin.Unproven;
+                changes[file] = FileVerdict.Unproven;
             }
 
-            foreign.ForEach(file => changes[file] = FileOrigin.Foreign);
+            foreign.ForEach(file => changes[file] = FileVerdict.Foreign);
         }
 
         journal.Update(changes, listing.Lacks);
@@ -240,30 +240,30 @@ internal sealed partial class FileOwnership(
     }
 
     /// <summary>
-    /// The origins of the files that the journal lacks. Other nodes' files with the right id get none.
+    /// The verdicts on the files that the journal lacks. Other nodes' files with the right id get none.
     /// </summary>
-    private Dictionary<ArchivedFile, FileOrigin> JudgeUnknownFiles(
+    private Dictionary<ArchivedFile, FileVerdict> JudgeUnknownFiles(
         List<ArchivedFile> files,
         Func<ArchivedFile, bool> hasHistoryId,
         bool hasJournal
     )
     {
-        var origins = new Dictionary<ArchivedFile, FileOrigin>();
-        foreach (var file in files.Where(file => OriginOf(file) is null))
+        var verdicts = new Dictionary<ArchivedFile, FileVerdict>();
+        foreach (var file in files.Where(file => VerdictOf(file) is null))
         {
             if (!hasHistoryId(file))
             {
-                origins[file] = FileOrigin.Unproven;
+                verdicts[file] = FileVerdict.Unproven;
             }
             else if (HasNodeName(file))
             {
                 // The id is proof enough only for a node without a journal: one that was just upgraded, or rebuilt on
                 // an empty disk.
-                origins[file] = hasJournal ? FileOrigin.Unproven : FileOrigin.Own;
+                verdicts[file] = hasJournal ? FileVerdict.Unproven : FileVerdict.Own;
             }
         }
 
-        return origins;
+        return verdicts;
     }
 
     /// <summary>
@@ -272,15 +272,15 @@ internal sealed partial class FileOwnership(
     /// </summary>
     private bool HasForgottenNewestFiles(List<ArchivedFile> files, List<ArchivedFile> lookalikes)
     {
-        var newestOwn = files.FindLast(file => OriginOf(file) == FileOrigin.Own)?.Revision;
-        return lookalikes.Exists(file => HasNodeName(file) && OriginOf(file) is null && file.Revision >= newestOwn);
+        var newestOwn = files.FindLast(file => VerdictOf(file) == FileVerdict.Own)?.Revision;
+        return lookalikes.Exists(file => HasNodeName(file) && VerdictOf(file) is null && file.Revision >= newestOwn);
     }
 
-    /// <summary>Warns of the files with this node's name that have just got another origin than <c>Own</c>.</summary>
-    private void WarnOfFilesLeftAlone(List<ArchivedFile> files, Dictionary<ArchivedFile, FileOrigin> changes)
+    /// <summary>Warns of the files with this node's name that have just got another verdict than <c>Own</c>.</summary>
+    private void WarnOfFilesLeftAlone(List<ArchivedFile> files, Dictionary<ArchivedFile, FileVerdict> changes)
     {
         var leftAlone = files.FindAll(file =>
-            HasNodeName(file) && changes.GetValueOrDefault(file, FileOrigin.Own) != FileOrigin.Own
+            HasNodeName(file) && changes.GetValueOrDefault(file, FileVerdict.Own) != FileVerdict.Own
         );
         if (leftAlone.Count > 0)
         {

@@ -5,8 +5,8 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 
 /// <summary>
 /// Reads the file of a <see cref="BackupJournal"/> at its first use, and leaves out the lines of old segments (the
-/// small, frequent backup files). A line is <c>ORIGIN NAME</c> or <c>Length BYTES NAME</c>, where NAME is the name of a
-/// backup file.
+/// small, frequent backup files). A line is <c>VERDICT NAME</c> or <c>Length BYTES NAME</c>, where NAME is the name of
+/// a backup file.
 /// </summary>
 /// <remarks>
 /// A journal that release 0.4.0 wrote names every segment, so it may have a million lines. Parsing them all would grow
@@ -22,7 +22,7 @@ internal static class JournalLines
 
     /// <summary>Passes on the lines in their order, and returns how many it has left out.</summary>
     /// <param name="path">The journal.</param>
-    /// <param name="keep">How many of the newest segments of each node and origin are passed on.</param>
+    /// <param name="keep">How many of the newest segments of each node and verdict are passed on.</param>
     /// <param name="read">
     /// Gets each line that stays. A segment with a <c>Length</c> line always stays, because only that line can show
     /// that its upload is incomplete.
@@ -30,7 +30,7 @@ internal static class JournalLines
     public static int Read(string path, int keep, Action<string> read)
     {
         // First pass: collect the names that have a Length line, which all stay. Of the other segments, keep the newest
-        // in a min-heap for each group (origin and node). The top of a heap is then the oldest one that stays.
+        // in a min-heap for each group (verdict and node). The top of a heap is then the oldest one that stays.
         var withLength = new HashSet<string>().GetAlternateLookup<ReadOnlySpan<char>>();
         var newest = new Dictionary<string, PriorityQueue<OrderKey, OrderKey>>().GetAlternateLookup<
             ReadOnlySpan<char>
@@ -45,7 +45,7 @@ internal static class JournalLines
                 }
                 else if (OrderKeyOfSegment(line, out var group) is { } key && !withLength.Contains(NameIn(line)))
                 {
-                    // An upload writes its entry twice, before and after it. Only the first ORIGIN line gets here,
+                    // An upload writes its entry twice, before and after it. Only the first VERDICT line gets here,
                     // because the name is in withLength by the second.
                     var heap = newest.TryGetValue(group, out var found) ? found : newest[group] = new();
                     heap.Enqueue(key, key);
@@ -87,7 +87,7 @@ internal static class JournalLines
     /// </summary>
     /// <param name="line">The line.</param>
     /// <param name="group">
-    /// The line up to the time in the name: the origin, and the prefix that identifies the node.
+    /// The line up to the time in the name: the verdict, and the prefix that identifies the node.
     /// </param>
     private static OrderKey? OrderKeyOfSegment(ReadOnlySpan<char> line, out ReadOnlySpan<char> group)
     {

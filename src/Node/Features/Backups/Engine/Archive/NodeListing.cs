@@ -64,7 +64,7 @@ internal sealed class NodeListing(string ownPrefix, BackupJournal journal, Listi
             _newestSegments[node] = file;
         }
 
-        if (file.Prefix == ownPrefix && journal.OriginOf(file) is FileOrigin.Own or null)
+        if (file.Prefix == ownPrefix && journal.VerdictOf(file) is FileVerdict.Own or null)
         {
             OwnSegments.Add(file);
         }

@@ -9,11 +9,11 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// so a new table could otherwise get the same id, and show their rows.
 /// <para>
 /// Each recovery or restore starts a new history of the cluster, and <c>nodes.HistoryId</c> is the current one's id. A
-/// recovery records the former histories with their forks: the lineage. For example, history H1 is recovered as H2 on
-/// n1, at revision 100. Then n2 rejoins with a folder of H1, gets the lineage in a frame (message) from n1, and finds
+/// recovery records the former histories with their forks: the ancestry. For example, history H1 is recovered as H2 on
+/// n1, at revision 100. Then n2 rejoins with a folder of H1, gets the ancestry in a frame (message) from n1, and finds
 /// the fork 100 in it.
 /// </para>
-/// Releases before 0.4.0 ("older releases") record no lineage, and may leave a wrong history id in a folder.
+/// Releases before 0.4.0 ("older releases") record no ancestry, and may leave a wrong history id in a folder.
 /// </content>
 internal sealed partial class FolderGuard
 {
@@ -23,14 +23,14 @@ internal sealed partial class FolderGuard
     /// <summary>The fork of a folder that keeps none of its tables.</summary>
     private const long SharesNothing = 0;
 
-    /// <summary>Frames arrive concurrently, and only one at a time may save the lineage to disk.</summary>
-    private readonly Lock _lineageGate = new();
+    /// <summary>Frames arrive concurrently, and only one at a time may save the ancestry to disk.</summary>
+    private readonly Lock _ancestryGate = new();
 
-    /// <summary>The set of nodes that have sent a frame without a lineage. The values are unused.</summary>
-    private readonly ConcurrentDictionary<string, bool> _nodesWithoutLineage = new(StringComparer.Ordinal);
+    /// <summary>The set of nodes that have sent a frame without an ancestry. The values are unused.</summary>
+    private readonly ConcurrentDictionary<string, bool> _nodesWithoutAncestry = new(StringComparer.Ordinal);
 
-    /// <summary>The lineage on this node's disk. It may be that of a former history.</summary>
-    private volatile ReplicaLineage? _lineage = ReplicaLineage.Load(options.Data);
+    /// <summary>The ancestry on this node's disk. It may be that of a former history.</summary>
+    private volatile Ancestry? _ancestry = Ancestry.Load(options.Data);
 
     private volatile bool _hasMetOlderNode;
 
@@ -40,7 +40,7 @@ internal sealed partial class FolderGuard
     /// <summary>
     /// The histories from which the cluster's current one was recovered; null while this node does not know them.
     /// </summary>
-    private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
+    private Ancestry? Ancestry => _ancestry is { } known && known.History == nodes.HistoryId ? known : null;
 
     /// <summary>
     /// Finds the fork for <c>FolderMerge</c>, which merges the rows of an old folder back into the cluster at an
@@ -68,21 +68,21 @@ internal sealed partial class FolderGuard
             return SharesAll;
         }
 
-        if (Lineage is { } lineage)
+        if (Ancestry is { } ancestry)
         {
-            return lineage.LastSharedRevision(metadata, hasRunHere);
+            return ancestry.LastSharedRevision(metadata, hasRunHere);
         }
 
-        return WasRecovered ? FindForkWithoutLineage() : FindForkIfNeverRecovered(metadata, hasRunHere);
+        return WasRecovered ? FindForkWithoutAncestry() : FindForkIfNeverRecovered(metadata, hasRunHere);
     }
 
     /// <summary>
-    /// Takes the lineage from a frame's sender if the cluster was recovered and this node lacks it, or records that the
-    /// sender has none.
+    /// Takes the ancestry from a frame's sender if the cluster was recovered and this node lacks it, or records that
+    /// the sender has none.
     /// </summary>
-    private void LearnLineage(FrameSender? sender)
+    private void LearnAncestry(FrameSender? sender)
     {
-        if (!WasRecovered || Lineage is not null)
+        if (!WasRecovered || Ancestry is not null)
         {
             return;
         }
@@ -92,28 +92,28 @@ internal sealed partial class FolderGuard
         {
             _hasMetOlderNode = true;
         }
-        else if (sender.Lineage is { } received)
+        else if (sender.Ancestry is { } received)
         {
-            lock (_lineageGate)
+            lock (_ancestryGate)
             {
-                local.SaveLineage(received);
-                _lineage = received;
+                local.SaveAncestry(received);
+                _ancestry = received;
             }
         }
         else
         {
-            _nodesWithoutLineage[sender.Node] = true;
+            _nodesWithoutAncestry[sender.Node] = true;
         }
     }
 
     /// <summary>
-    /// The cluster was recovered, and this node lacks the lineage. Normally another node will send it, so the fork is
+    /// The cluster was recovered, and this node lacks the ancestry. Normally another node will send it, so the fork is
     /// unknown (null) for now. But if an older release did the recovery, none exists, and the folder keeps all tables.
     /// </summary>
-    private long? FindForkWithoutLineage()
+    private long? FindForkWithoutAncestry()
     {
-        // No lineage will come if some node runs an older release, or if every other voter has shown that it has none.
-        var isNoneRecorded = _hasMetOlderNode || gossip.Membership.Others.All(_nodesWithoutLineage.ContainsKey);
+        // No ancestry will come if some node runs an older release, or if every other voter has shown that it has none.
+        var isNoneRecorded = _hasMetOlderNode || gossip.Membership.Others.All(_nodesWithoutAncestry.ContainsKey);
         return isNoneRecorded ? SharesAll : null;
     }
 

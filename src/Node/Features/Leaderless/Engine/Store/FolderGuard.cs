@@ -37,7 +37,7 @@ internal sealed partial class FolderGuard(
 
     /// <summary>
     /// Encodes the prefix of a frame to a node: the gossip state, and what the receiver needs to check its own folder.
-    /// <c>Lineage</c> lists the former histories from which the cluster was recovered, if this node knows any.
+    /// <c>Ancestry</c> lists the former histories from which the cluster was recovered, if this node knows any.
     /// </summary>
     /// <param name="node">The receiver; null if it has not sent its name, so that no mark of it is known.</param>
     public byte[] EncodeFor(string? node) =>
@@ -46,7 +46,7 @@ internal sealed partial class FolderGuard(
             nodes.HistoryId,
             SenderMark: local.Open().Identity.Mark,
             ReceiverMark: node is null ? default : _peerMarks.Of(node),
-            Lineage
+            Ancestry
         ).EncodeAfter(gossip.Encoded);
 
     /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
@@ -64,8 +64,8 @@ internal sealed partial class FolderGuard(
         }
 
         // Case 1: the folder is of a former history, and awaits its adoption. That needs the list of the cluster's
-        // former histories (its lineage), so take it from the sender even if the frame is then ignored.
-        LearnLineage(sender);
+        // former histories (its ancestry), so take it from the sender even if the frame is then ignored.
+        LearnAncestry(sender);
         if (gossip.FormerHistory is not null)
         {
             throw new InvalidDataException("this node has yet to sort out its replicas of a former history");

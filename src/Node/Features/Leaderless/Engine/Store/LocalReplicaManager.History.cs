@@ -16,12 +16,12 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
-    /// <summary>Stores the cluster's lineage (its former histories, with their forks) next to the folder.</summary>
-    public void SaveLineage(ReplicaLineage lineage)
+    /// <summary>Stores the cluster's ancestry (its former histories, with their forks) next to the folder.</summary>
+    public void SaveAncestry(Ancestry ancestry)
     {
         try
         {
-            lineage.Save(options.Data);
+            ancestry.Save(options.Data);
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {

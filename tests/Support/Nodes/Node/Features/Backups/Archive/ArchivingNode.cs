@@ -57,7 +57,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
 
     /// <summary>Gives the cluster a final history id.</summary>
     public void SetHistoryId(ulong id) =>
-        (node.Consensus.HistoryId, node.Consensus.StateVersion) = (id, ClusterConfiguration.FirstWithOrigin);
+        (node.Consensus.HistoryId, node.Consensus.StateVersion) = (id, ClusterConfiguration.FirstWithNonce);
 
     public void Start(IBackupStore store, BackupSchedule? schedule = null, TimeProvider? time = null) =>
         _scheduler = new(

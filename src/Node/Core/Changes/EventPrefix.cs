@@ -6,7 +6,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>Writes the lines of a Server-Sent Event that precede its data, for an event of the change feed.</summary>
-internal static class EventFrames
+internal static class EventPrefix
 {
     /// <summary>The buffer size in bytes, which is enough for the id line, the event line and "data: ".</summary>
     private const int MaxLength = 96;
@@ -17,7 +17,7 @@ internal static class EventFrames
     /// Follows the revision in the id, and identifies the cluster's history. A restore starts a new history that reuses
     /// revisions, and a reader must not resume there with an old id.
     /// </param>
-    public static void WriteBegin(IBufferWriter<byte> output, long revision, string cursorSuffix)
+    public static void Write(IBufferWriter<byte> output, long revision, string cursorSuffix)
     {
         var buffer = output.GetSpan(MaxLength);
         var written = 0;

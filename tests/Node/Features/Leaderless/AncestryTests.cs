@@ -4,12 +4,12 @@ using RaftCluster.Node.Features.Leaderless;
 namespace RaftCluster.Tests.Node.Features.Leaderless;
 
 /// <summary>How much a folder shares with a history, whichever version recovered the cluster or ran it.</summary>
-public sealed class ReplicaLineageTests
+public sealed class AncestryTests
 {
     private const long All = long.MaxValue;
 
-    private static readonly ReplicaLineage _first = ReplicaLineage.Of(2, 1, index: 100, 1, earlier: null).ForkedAt(10);
-    private static readonly ReplicaLineage _second = ReplicaLineage.Of(3, 2, index: 200, 2, _first).ForkedAt(20);
+    private static readonly Ancestry _first = Ancestry.Of(2, 1, index: 100, 1, earlier: null).ForkedAt(10);
+    private static readonly Ancestry _second = Ancestry.Of(3, 2, index: 200, 2, _first).ForkedAt(20);
 
     [Theory]
     [InlineData(1, 10)]
@@ -40,8 +40,8 @@ public sealed class ReplicaLineageTests
     [InlineData(false)]
     public void Recovery_by_an_older_version_leaves_no_ancestor_foreign(bool isExact)
     {
-        var withoutEarlier = ReplicaLineage.Of(3, 2, index: 200, 2, earlier: null).ForkedAt(20);
-        var withGap = ReplicaLineage.Of(4, 3, index: 300, 3, _first).ForkedAt(30);
+        var withoutEarlier = Ancestry.Of(3, 2, index: 200, 2, earlier: null).ForkedAt(20);
+        var withGap = Ancestry.Of(4, 3, index: 300, 3, _first).ForkedAt(30);
 
         Assert.Equal(20, withoutEarlier.LastSharedRevision(Note(1, 0, isExact), hasRunHere: false));
         Assert.Equal(30, withGap.LastSharedRevision(Note(2, 100, isExact), hasRunHere: false));
@@ -52,7 +52,7 @@ public sealed class ReplicaLineageTests
     [InlineData(true, All)]
     [InlineData(false, 0)]
     public void Restored_cluster_shares_only_a_folder_that_it_has_run(bool hasRunHere, long expected) =>
-        Assert.Equal(expected, new ReplicaLineage(2, []).LastSharedRevision(Note(1, 0, isExact: false), hasRunHere));
+        Assert.Equal(expected, new Ancestry(2, []).LastSharedRevision(Note(1, 0, isExact: false), hasRunHere));
 
     private static FolderMetadata Note(int history, long configuration, bool isExact) =>
         new((ulong)history, new GossipState(new ReplicaNodes(configuration, ["n1"], 0)), isExact);

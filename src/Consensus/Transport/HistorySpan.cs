@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// For example, A has writes from 10:00 to 11:00. B and C lose their disks, bootstrap a cluster again, and first write
 /// at 12:00. A then knows a write that is older than their first one, which is impossible within one history.
 /// </remarks>
-internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime, long EntriesBeforeFirstWrite = 0)
+internal readonly record struct HistorySpan(long FirstWriteTime, long LastWriteTime, long EntriesBeforeFirstWrite = 0)
 {
     /// <summary>The <see cref="IClusterStatus.HistoryId"/> once it is final on the node; 0 before.</summary>
     public ulong HistoryId { get; init; }
@@ -26,7 +26,7 @@ internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime,
     public long EarliestWriteTime => FirstWriteTime > 0 ? FirstWriteTime : LastWriteTime;
 
     /// <summary>Whether the two nodes certainly have different histories.</summary>
-    public bool Contradicts(Lineage other) =>
+    public bool Contradicts(HistorySpan other) =>
         (HistoryId != 0 && other.HistoryId != 0 && HistoryId != other.HistoryId)
         || HasWriteBeforeFirstOf(other)
         || other.HasWriteBeforeFirstOf(this)
@@ -34,14 +34,14 @@ internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime,
         || other.LacksFirstWriteOf(this);
 
     /// <summary>Whether the two nodes certainly have the same history.</summary>
-    public bool IsSharedWith(Lineage other) =>
+    public bool IsSharedWith(HistorySpan other) =>
         !Contradicts(other) && ((HasWrites && other.HasWrites) || (HistoryId != 0 && HistoryId == other.HistoryId));
 
     // Whether this node knows a committed write that is older than the other node's first write.
-    private bool HasWriteBeforeFirstOf(Lineage other) => HasWrites && EarliestWriteTime < other.FirstWriteTime;
+    private bool HasWriteBeforeFirstOf(HistorySpan other) => HasWrites && EarliestWriteTime < other.FirstWriteTime;
 
     // Whether this node has committed, without any write, past the index at which the other node has its first write.
-    private bool LacksFirstWriteOf(Lineage other) =>
+    private bool LacksFirstWriteOf(HistorySpan other) =>
         !HasWrites
         && other is { FirstWriteTime: > 0, EntriesBeforeFirstWrite: > 0 }
         && EntriesBeforeFirstWrite > other.EntriesBeforeFirstWrite;

@@ -6,7 +6,7 @@ namespace RaftCluster.Chaos.Workloads;
 /// </summary>
 /// <param name="prefix">The prefix of the name.</param>
 /// <param name="mostOperations">After how many operations.</param>
-internal sealed class Generation(string prefix, int mostOperations)
+internal sealed class RotatingKey(string prefix, int mostOperations)
 {
     private const int MostUnknown = 6;
 

@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Tests.Consensus;
 
 /// <summary>Which two nodes can't be of one history.</summary>
-public sealed class LineageTests
+public sealed class HistorySpanTests
 {
     [Theory]
     [InlineData(0, 0, false)] // Empty, or of an older version.
@@ -16,7 +16,7 @@ public sealed class LineageTests
     [InlineData(60, 60, true)]
     public void Only_another_history_contradicts(long began, long reached, bool contradicts)
     {
-        var (own, other) = (new Lineage(50, 70), new Lineage(began, reached));
+        var (own, other) = (new HistorySpan(50, 70), new HistorySpan(began, reached));
         Assert.Equal((contradicts, contradicts), (own.Contradicts(other), other.Contradicts(own)));
     }
 
@@ -26,7 +26,7 @@ public sealed class LineageTests
     [InlineData(0, 3, false)] // The first write came in a snapshot, so its index is unknown.
     public void No_write_at_the_first_writes_index_contradicts(long before, long unwritten, bool contradicts)
     {
-        var (own, other) = (new Lineage(50, 70, before), new Lineage(0, 0, unwritten));
+        var (own, other) = (new HistorySpan(50, 70, before), new HistorySpan(0, 0, unwritten));
         Assert.Equal((contradicts, contradicts), (own.Contradicts(other), other.Contradicts(own)));
     }
 }

@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// The idempotency key and the fences that wrap a transaction. They are checked in this order, before it runs.
 /// <code>
-/// frame = flags:u8 (1 a key follows),
+/// envelope = flags:u8 (1 a key follows),
 ///         [key length:u16, key, request hash:16 bytes (big-endian), kept for in ms:i64, kept at most:u32],
 ///         count:u8, (lock name length:u16, lock name, fence:i64) × count
 /// </code>
@@ -14,7 +14,7 @@ namespace RaftCluster.StateMachine;
 /// The wrapped transaction follows, starting with its kind and without a length prefix.
 /// </summary>
 /// <param name="Key">The idempotency key under which the outcome is stored; null for none.</param>
-public sealed record TransactionFrame(IdempotencyOptions? Key, ImmutableArray<Fence> Fences)
+public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray<Fence> Fences)
 {
     public const int MaximumFences = byte.MaxValue;
 
@@ -41,7 +41,7 @@ public sealed record TransactionFrame(IdempotencyOptions? Key, ImmutableArray<Fe
         }
     }
 
-    internal static TransactionFrame Read(scoped ref SpanReader reader)
+    internal static TransactionEnvelope Read(scoped ref SpanReader reader)
     {
         var key = reader.Flag("frame flags") ? ReadKey(ref reader) : null;
         var count = reader.U8("fence count");
@@ -54,7 +54,7 @@ public sealed record TransactionFrame(IdempotencyOptions? Key, ImmutableArray<Fe
             fences.Add(new Fence(name, number));
         }
 
-        return new TransactionFrame(key, fences.MoveToImmutable());
+        return new TransactionEnvelope(key, fences.MoveToImmutable());
     }
 
     private static IdempotencyOptions ReadKey(scoped ref SpanReader reader)

@@ -15,13 +15,13 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// were created at revisions 80 and 110. The first is still the cluster's. The second must be dropped, because the
 /// recovered cluster may create another table at revision 110.
 /// <para>
-/// A recovery builds the lineage with <c>Of</c> and <c>ForkedAt</c>, and replicas pass it on in their messages.
+/// A recovery builds the ancestry with <c>Of</c> and <c>ForkedAt</c>, and replicas pass it on in their messages.
 /// <c>FolderGuard</c> then calls <c>LastSharedRevision</c> for a folder from an earlier history.
 /// </para>
 /// </remarks>
 /// <param name="History">The history whose ancestors these are.</param>
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
-internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> Ancestors)
+internal sealed record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestors)
 {
     private const string FileName = LocalReplica.FolderName + ".history";
 
@@ -29,7 +29,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     private const int MaxAncestors = 8;
 
     /// <summary>
-    /// The id of a placeholder among the ancestors. Releases before 0.4.0 record no lineage. So if one of them
+    /// The id of a placeholder among the ancestors. Releases before 0.4.0 record no ancestry. So if one of them
     /// recovered H1 as H2, the id H1 is unknown when H2 is recovered as H3. The ancestors of H3 are then H2 and this
     /// placeholder, which matches any unknown id.
     /// </summary>
@@ -66,46 +66,46 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     }
 
     /// <summary>
-    /// Builds the lineage for a recovery, which continues a parent history as a new one. For example, if H2 was
+    /// Builds the ancestry for a recovery, which continues a parent history as a new one. For example, if H2 was
     /// recovered from H1, and is now recovered as H3, the ancestors of H3 are H2 and H1.
     /// </summary>
     /// <param name="index">The log index of the new history's first list of members.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
     /// <param name="earlier">
-    /// The lineage that the data folder had before this recovery; null for none. It may be outdated, as when a release
+    /// The ancestry that the data folder had before this recovery; null for none. It may be outdated, as when a release
     /// that records none has recovered the cluster since.
     /// </param>
-    public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
+    public static Ancestry Of(ulong history, ulong parent, long index, int parentEpoch, Ancestry? earlier)
     {
         // The fork is known only once the recovery has applied the rest of the log. Until then SharesAll is a
         // placeholder, which ForkedAt lowers to the real revision.
         List<Ancestor> ancestors = [new Ancestor(parent, Fork: SharesAll, RecoveryIndex: index)];
 
-        // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors. Their
+        // If the parent was itself recovered and its ancestry is unknown, one entry represents all its ancestors. Their
         // log indexes are unknown too, so it gets 0, and no folder seems to have missed that recovery.
         var wasParentRecovered = parentEpoch > 1;
-        var isLineageOfParentKnown = earlier?.History == parent;
-        if (wasParentRecovered && !isLineageOfParentKnown)
+        var isAncestryOfParentKnown = earlier?.History == parent;
+        if (wasParentRecovered && !isAncestryOfParentKnown)
         {
             ancestors.Add(new Ancestor(Unrecorded, Fork: SharesAll, RecoveryIndex: 0));
         }
 
         ancestors.AddRange(earlier?.Ancestors ?? []);
-        return new ReplicaLineage(history, [.. ancestors.Take(MaxAncestors)]);
+        return new Ancestry(history, [.. ancestors.Take(MaxAncestors)]);
     }
 
     /// <summary>
     /// Sets the fork of a recovery. That also caps the earlier forks: a cluster that was recovered at revision 100
     /// shares nothing after 100 with any ancestor.
     /// </summary>
-    public ReplicaLineage ForkedAt(long revision) =>
+    public Ancestry ForkedAt(long revision) =>
         this with
         {
             Ancestors = [.. Ancestors.Select(ancestor => ancestor with { Fork = Math.Min(ancestor.Fork, revision) })],
         };
 
-    /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
-    public static ReplicaLineage? Load(string dataFolder)
+    /// <summary>Reads the ancestry in a data folder; null when it has none.</summary>
+    public static Ancestry? Load(string dataFolder)
     {
         var path = Path.Combine(dataFolder, FileName);
         try
@@ -120,7 +120,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         }
     }
 
-    /// <summary>Replaces the lineage in a data folder.</summary>
+    /// <summary>Replaces the ancestry in a data folder.</summary>
     public void Save(string dataFolder)
     {
         using var bytes = new MemoryStream();
@@ -129,7 +129,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         SmallFile.Replace(LocalDisk.Instance, Path.Combine(dataFolder, FileName), bytes.ToArray());
     }
 
-    /// <summary>Encodes the lineage, as docs/internals/formats/copies.md describes.</summary>
+    /// <summary>Encodes the ancestry, as docs/internals/formats/copies.md describes.</summary>
     public void Write(BinaryWriter writer)
     {
         writer.Write(History);
@@ -144,7 +144,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
-    public static ReplicaLineage Read(ref SpanReader reader)
+    public static Ancestry Read(ref SpanReader reader)
     {
         var history = reader.U64();
         var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.U8());
@@ -153,7 +153,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             ancestors.Add(new Ancestor(reader.U64(), reader.I64(), reader.I64()));
         }
 
-        return new ReplicaLineage(history, ancestors.MoveToImmutable());
+        return new Ancestry(history, ancestors.MoveToImmutable());
     }
 
     /// <summary>

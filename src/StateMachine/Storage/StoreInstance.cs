@@ -1,14 +1,14 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// One open database together with the objects that apply entries to it. A store switches to a new generation when it
+/// One open database together with the objects that apply entries to it. A store switches to a new instance when it
 /// installs a snapshot from another node. Only the applying thread uses it.
 /// </summary>
 /// <remarks>
 /// An entry takes three steps. <see cref="Application"/> evaluates it, and its changes to rows, table sizes and stored
 /// outcomes collect in one write batch. <see cref="Commit"/> writes that batch. <see cref="Clear"/> resets all parts.
 /// </remarks>
-internal sealed class Generation : IDisposable
+internal sealed class StoreInstance : IDisposable
 {
     private readonly EntryBatch _batch;
     private readonly TableSizes _sizes;
@@ -16,7 +16,7 @@ internal sealed class Generation : IDisposable
     private readonly OutcomeRecords _outcomes;
     private long _accessChangesAtFlush;
 
-    private Generation(Database database, in AppliedPosition start, long floor)
+    private StoreInstance(Database database, in AppliedPosition start, long floor)
     {
         Database = database;
         Start = start;
@@ -73,7 +73,7 @@ internal sealed class Generation : IDisposable
     /// <exception cref="StorageException">
     /// It can't be used, a newer version of this code wrote it, or it is damaged.
     /// </exception>
-    public static Generation Open(string folder, RowStoreOptions options, OpenMode mode)
+    public static StoreInstance Open(string folder, RowStoreOptions options, OpenMode mode)
     {
         var database = Database.Open(folder, options, mode);
         try
@@ -88,7 +88,7 @@ internal sealed class Generation : IDisposable
                 StoreFormat.CheckAndUpgrade(database);
             }
 
-            return new Generation(database, StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database));
+            return new StoreInstance(database, StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database));
         }
         catch
         {
