@@ -47,11 +47,9 @@ internal interface IRowChanges
     /// </summary>
     bool HasLeases { get; }
 
-    /// <summary>How much a table holds.</summary>
     TableSize SizeOf(ReadOnlySpan<byte> table);
 
     /// <summary>How much a range holds.</summary>
-    /// <param name="range">The keys.</param>
     /// <param name="known">The range's size at an earlier revision, if known.</param>
     /// <param name="revision">The revision so far, with the entry's earlier transactions.</param>
     TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision);
@@ -62,19 +60,16 @@ internal interface IRowChanges
     /// <summary>Iterates over the rows of a range. Dispose the iterator before writing.</summary>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
-    /// <param name="descending">From the last key to the first.</param>
     IRowIterator Scan(ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending);
 
     /// <summary>The rows listed with a lease, in order.</summary>
     List<RowId> RowsOfLease(long lease);
 
-    /// <summary>How many rows are listed with a lease.</summary>
     long CountOfLease(long lease);
 
     /// <summary>The rows of a range that are on leases, with their lease ids.</summary>
     List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range);
 
-    /// <summary>Adds a row to a lease's list, or removes it.</summary>
     void SetListed(long lease, in RowId row, bool listed);
 
     /// <summary>Writes the row found last.</summary>
@@ -97,8 +92,6 @@ internal interface IRowChanges
     );
 
     /// <summary>Removes at once all rows of a range that were written before this revision.</summary>
-    /// <param name="range">The keys.</param>
-    /// <param name="size">The rows and bytes in the range.</param>
     /// <param name="revision">The revision that removes them.</param>
     void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision);
 
@@ -129,6 +122,5 @@ internal interface IRowChanges
     /// <summary>Replaces a record of a subscription, or adds a delta; null removes the record.</summary>
     void SaveProgress(string name, ProgressPart part, ProgressRecord? record);
 
-    /// <summary>Appends a transaction's record to the change log.</summary>
     void AppendToChangeLog(long revision, ReadOnlySpan<byte> record);
 }

@@ -6,7 +6,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class BackupChecks
 {
-    /// <summary>Checks the backups of one node.</summary>
     internal static IEnumerable<Finding> Of(ExaminedNode node) => [.. Backups(node), .. Archive(node), .. Limits(node)];
 
     /// <summary>Reports a cluster without backups. It is only a note, because another program may save them.</summary>

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </summary>
 /// <param name="Previous">The index before its first entry.</param>
 /// <param name="Last">The index of its last entry; <paramref name="Previous"/> for a heartbeat.</param>
-/// <param name="Bytes">The bytes of its entries.</param>
 /// <param name="Committed">The commit index that it carries.</param>
 /// <param name="Read">
 /// The number of the newest read that began before this request. The reply confirms the leadership for that read and

@@ -245,7 +245,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     }
 
     /// <summary>Records the reply to a request.</summary>
-    /// <param name="append">The request.</param>
     /// <param name="first">The first index in the leader's log.</param>
     /// <returns>Whether only a snapshot can help the member.</returns>
     public bool OnReply(in Append append, in AppendReply reply, long first)
@@ -286,7 +285,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     }
 
     /// <summary>Records that a request got no reply.</summary>
-    /// <param name="append">The request.</param>
     /// <param name="isTimeout">Whether the member was silent. A broken connection gets a second try at once.</param>
     public void OnFailure(in Append append, bool isTimeout)
     {

@@ -3,7 +3,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <summary>What <see cref="AppendWindow"/> needs to know of the leader and the link at one moment.</summary>
 /// <param name="First">The first index in the leader's log.</param>
 /// <param name="Last">The last index that the member may get.</param>
-/// <param name="Committed">The leader's commit index.</param>
 /// <param name="Read">The number of the newest linearizable read. Reads are numbered as they begin.</param>
 /// <param name="RoundTrip">The link's round trip, for <see cref="Pacing"/>.</param>
 /// <param name="CanBypass">Whether the link can send a heartbeat past the entries in flight.</param>

@@ -105,7 +105,6 @@ internal class CallerOptions
         }
     }
 
-    /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }
 
     /// <summary>

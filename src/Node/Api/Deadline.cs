@@ -33,7 +33,6 @@ internal readonly struct Deadline : IDisposable
         );
     }
 
-    /// <summary>Starts a deadline that expires after <paramref name="wait"/>.</summary>
     public static Deadline Start(TimeSpan wait, TimeProvider time) => Start(wait, time, CancellationToken.None);
 
     /// <summary>Starts a deadline that also expires when the node withdraws, so that its client moves on.</summary>
@@ -65,7 +64,6 @@ internal readonly struct Deadline : IDisposable
     public CancellationTokenRegistration ExpireWith(CancellationToken other) =>
         other.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
 
-    /// <summary>Whether the deadline has expired.</summary>
     public bool IsExpired => _source.IsCancellationRequested;
 
     /// <summary>The remaining time; never negative.</summary>

@@ -8,12 +8,10 @@ namespace RaftCluster.Node.Api;
 /// A list of entity tags (RFC 9110, 8.8.3). Ours are strong and hold a revision: <c>"42"</c>. Any other
 /// well-formed tag is accepted and left out, because it can match no row.
 /// </summary>
-/// <param name="Any">The list is <c>*</c>.</param>
 /// <param name="Strong">The revisions of the strong tags.</param>
 /// <param name="Weak">The revisions of the weak tags, which only a weak comparison sees.</param>
 internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong, ImmutableArray<long> Weak)
 {
-    /// <summary>The expected form of a list, for error messages.</summary>
     public const string Form = "a list of entity tags in double quotes, or *";
 
     /// <summary>

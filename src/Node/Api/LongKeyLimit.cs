@@ -30,7 +30,6 @@ internal sealed class LongKeyLimit
     public long MaxBytes { get; set; } = MemoryPlan.OfProcess.FileIndexes;
 
     /// <summary>Rejects a write of very long keys while the files' keys exceed their budget.</summary>
-    /// <param name="bytes">The bytes of the write's long keys.</param>
     /// <returns>Null if the write is accepted.</returns>
     public Problem? Reject(NodeServices node, long bytes)
     {

@@ -14,7 +14,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The services of a node that request handlers use, in any protocol.</summary>
 internal class NodeServices
 {
     private readonly List<object> _featureServices = [];
@@ -50,7 +49,6 @@ internal class NodeServices
     /// <summary>Holds each read until this node's replica is as fresh as the reader requests.</summary>
     public required ReadGate Gate { get; init; }
 
-    /// <summary>Runs the readiness checks.</summary>
     public required Health Health { get; init; }
 
     /// <summary>Delivers the applied changes to the readers of the change feed.</summary>
@@ -67,7 +65,6 @@ internal class NodeServices
     /// <summary>Tracks the open lock requests, to detect waiters that have disconnected.</summary>
     public required LockVisits LockVisits { get; init; }
 
-    /// <summary>Looks up table definitions by name.</summary>
     public required Definitions Definitions { get; init; }
 
     /// <summary>The free space on this node's disk; null when it is not monitored.</summary>
@@ -114,7 +111,6 @@ internal class NodeServices
 
     public required ILogger Log { get; init; }
 
-    /// <summary>Receives the unexpected exceptions of requests.</summary>
     public TaskFailures Failures { get; } = TaskFailures.Current;
 
     /// <summary>

@@ -9,7 +9,6 @@ internal static partial class OperatorWarnings
     [LoggerMessage(34, LogLevel.Warning, "the table {Table} was defined: {Warning}")]
     public static partial void Defined(ILogger logger, string table, string warning);
 
-    /// <summary>A site was removed.</summary>
     [LoggerMessage(
         35,
         LogLevel.Warning,

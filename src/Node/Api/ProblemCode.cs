@@ -15,16 +15,12 @@ internal enum ProblemCode
     /// <summary>A web page from another origin sent a request to a node that requires no tokens.</summary>
     ForeignOrigin,
 
-    /// <summary>The row does not exist.</summary>
     Absent,
 
-    /// <summary>The table does not exist.</summary>
     TableAbsent,
 
-    /// <summary>There is no such resource at this path.</summary>
     NoSuchResource,
 
-    /// <summary>The resource does not support this method.</summary>
     MethodNotAllowed,
 
     /// <summary>The body came too slowly.</summary>
@@ -36,13 +32,10 @@ internal enum ProblemCode
     /// <summary>If-Match or If-None-Match does not hold.</summary>
     PreconditionFailed,
 
-    /// <summary>The leader can't be changed, or the node drained, at the moment.</summary>
     LeaderNotChanged,
 
-    /// <summary>The change conflicts with the current state.</summary>
     Conflict,
 
-    /// <summary>The definition conflicts with the existing table.</summary>
     TableConflict,
 
     /// <summary>A lock that the write names, or that guards its rows, is not held with the write's fence.</summary>
@@ -57,13 +50,11 @@ internal enum ProblemCode
     /// <summary>Another owner holds the lock.</summary>
     Held,
 
-    /// <summary>The value, the request or the response is too long.</summary>
     TooLarge,
 
     /// <summary>The body is of a media type that the resource does not accept.</summary>
     UnsupportedMediaType,
 
-    /// <summary>Another request was sent under the same idempotency key.</summary>
     IdempotencyKeyReused,
 
     /// <summary>A feature of the API that this version does not support.</summary>
@@ -84,7 +75,6 @@ internal enum ProblemCode
     /// <summary>The table would hold more than its definition allows.</summary>
     QuotaExceeded,
 
-    /// <summary>There is no leader, or none can be confirmed.</summary>
     NoLeader,
 
     /// <summary>This node's replica did not become fresh enough in time.</summary>
@@ -108,13 +98,11 @@ internal enum ProblemCode
     /// <summary>Only another cluster may write the row, and the request can't be forwarded there.</summary>
     NotHome,
 
-    /// <summary>The row has the maximum number of concurrent versions.</summary>
     TooManyVersions,
 
     /// <summary>An upload is neither its device's next one nor its last.</summary>
     OutOfStep,
 
-    /// <summary>A backup could not be made.</summary>
     BackupFailed,
 
     /// <summary>An administrator's action can't be written to the audit log.</summary>
@@ -123,13 +111,11 @@ internal enum ProblemCode
     /// <summary>The keys of an issuer can't be fetched.</summary>
     IssuerUnavailable,
 
-    /// <summary>There is no such member.</summary>
     NoSuchMember,
 
     /// <summary>There is a member of this name with other addresses.</summary>
     MemberExists,
 
-    /// <summary>Another member has the address.</summary>
     AddressTaken,
 
     /// <summary>An earlier change of the membership is not committed yet.</summary>
@@ -141,13 +127,10 @@ internal enum ProblemCode
     /// <summary>The learner is too far behind to be given a vote.</summary>
     LearnerBehind,
 
-    /// <summary>No more members fit.</summary>
     TooManyMembers,
 
-    /// <summary>The table has no index of that name.</summary>
     NoSuchIndex,
 
-    /// <summary>The index is still being built, or has failed.</summary>
     IndexNotReady,
 
     /// <summary>Two rows would have the same values in a unique index.</summary>
@@ -157,7 +140,6 @@ internal enum ProblemCode
     Internal,
 }
 
-/// <summary>Whether the change that a failed request asked for was applied.</summary>
 internal enum ProblemOutcome
 {
     NotApplied,
@@ -166,12 +148,10 @@ internal enum ProblemOutcome
 }
 
 /// <summary>An error response, in any protocol.</summary>
-/// <param name="Code">The kind.</param>
 /// <param name="Detail">What is wrong this time, in a sentence.</param>
 /// <param name="Field">The header, parameter or part that is wrong; null when it is none.</param>
 internal sealed record Problem(ProblemCode Code, string Detail, string? Field = null)
 {
-    /// <summary>Whether the change was applied.</summary>
     public ProblemOutcome Outcome { get; init; } = ProblemOutcome.NotApplied;
 
     /// <summary>The HTTP status; null for the default of its code.</summary>

@@ -18,9 +18,7 @@ internal readonly record struct Decision(Proposal? Proposal, Problem? Rejection)
 internal static class Proposals
 {
     /// <summary>Proposes a change.</summary>
-    /// <param name="change">The change to propose.</param>
     /// <param name="key">The idempotency key; null for none.</param>
-    /// <param name="deadline">How long it may take.</param>
     /// <param name="deferred">
     /// Whether the proposal may be deferred until <see cref="IProposer.ProposeDeferred"/> is called. This applies only
     /// if the method proposes before it first waits.

@@ -119,7 +119,6 @@ internal static class ReadAdmission
                 Retryable = true,
             };
 
-    /// <summary>The name of a consistency in the API.</summary>
     public static string NameOf(ReadConsistency consistency) =>
         consistency switch
         {

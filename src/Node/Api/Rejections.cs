@@ -23,7 +23,6 @@ internal static class Rejections
         };
 
     /// <summary>The error for a failed outcome; null for an outcome that the write interprets itself.</summary>
-    /// <param name="change">What was to be changed.</param>
     /// <param name="caller">The caller; null when no tokens are required.</param>
     public static Problem? Of(Outcome outcome, Change change, CallerOptions options, Caller? caller) =>
         outcome switch
@@ -171,7 +170,6 @@ internal static class Rejections
     /// <summary>
     /// The error for a finished proposal; null if it has an outcome to respond with, or was accepted.
     /// </summary>
-    /// <param name="proposal">How it ended.</param>
     /// <param name="isRetryable">Whether the write may be retried although its outcome is unknown.</param>
     public static Problem? OfProposal(Proposal proposal, bool isRetryable) =>
         proposal switch

@@ -18,7 +18,6 @@ internal sealed class ReplicaOptions(string first)
     /// </summary>
     public bool? Sloppy { get; set; }
 
-    /// <summary>The name of the first such header or parameter in the request.</summary>
     public string FirstOptionName => first;
 
     /// <summary>The context of the versions that a write replaces; null if not specified.</summary>

@@ -17,10 +17,8 @@ internal abstract partial class RequestContext : IRowMeter
     private CancellationToken _lastDeadline;
     private WriteCost _cost;
 
-    /// <summary>The node that serves the request.</summary>
     public abstract NodeServices Node { get; }
 
-    /// <summary>The options that the caller specified.</summary>
     public abstract CallerOptions Options { get; }
 
     /// <summary>Cancelled when the caller is gone.</summary>
@@ -155,7 +153,6 @@ internal abstract partial class RequestContext : IRowMeter
     /// <summary>Records that a stream checks its token now. See <see cref="IsAccessCheckDue"/>.</summary>
     public void RecordAccessCheck() => _accessCheckedAt = Node.Time.GetTimestamp();
 
-    /// <summary>Sends an error to the caller.</summary>
     public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Rejected(problem));
 
     /// <summary>
@@ -171,7 +168,6 @@ internal abstract partial class RequestContext : IRowMeter
     /// <summary>A hash of the parts that <see cref="HashOf"/> leaves out; null if it has none.</summary>
     public virtual Hash128? Variant => null;
 
-    /// <summary>Starts a deadline with the caller's timeout.</summary>
     public Deadline StartDeadline()
     {
         var deadline = Deadline.Start(Wait, Node);

@@ -34,19 +34,15 @@ internal abstract record Result
     /// </summary>
     public sealed record TableDefined(long Revision, long Version, bool Existed, DefinitionNotes Notes) : Result;
 
-    /// <summary>One column was added, changed or dropped.</summary>
     public sealed record ColumnChanged(long Revision, Table Table, bool IsNew, string? Warning) : Result;
 
     /// <summary>A row was written under a key that the cluster made: digits or a UUID.</summary>
     public sealed record Inserted(string Table, string Key, long Revision, long Version, long Lease) : Result;
 
-    /// <summary>One thing was removed.</summary>
     public sealed record Deleted(long Revision) : Result;
 
-    /// <summary>The rows of a range were removed.</summary>
     public sealed record RangeDeleted(long Revision, long Count) : Result;
 
-    /// <summary>A table or a lease was removed, with its rows.</summary>
     public sealed record Dropped(long Revision, long Rows) : Result;
 
     /// <summary>A transaction was decided.</summary>
@@ -58,10 +54,8 @@ internal abstract record Result
         public Dictionary<long, long>? LeaseTimes { get; init; }
     }
 
-    /// <summary>A lease was created.</summary>
     public sealed record LeaseGranted(long Revision, long Id, long TtlMs) : Result;
 
-    /// <summary>The caller holds the lock.</summary>
     public sealed record LockHeld(
         long Revision,
         string Name,
@@ -70,7 +64,6 @@ internal abstract record Result
         TimeSpan Ttl
     ) : Result;
 
-    /// <summary>A lock was released.</summary>
     public sealed record LockReleased(long Revision) : Result;
 
     /// <summary>History was dropped, as far as the subscriptions in <paramref name="HeldBy"/> allow.</summary>
@@ -93,7 +86,6 @@ internal abstract record Result
 
     public sealed record TokenFound(long Revision, NamedToken Token) : Result;
 
-    /// <summary>All tokens.</summary>
     public sealed record TokensListed(long Revision, IReadOnlyList<NamedToken> Items) : Result;
 
     /// <summary>A lock that is held, or guards rows.</summary>

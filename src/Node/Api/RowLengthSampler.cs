@@ -19,7 +19,6 @@ internal sealed class RowLengthSampler
     public bool ShouldMeasure() =>
         Volatile.Read(ref _shortInARow) < ShortInARow || Interlocked.Increment(ref _writes) % Interval == 0;
 
-    /// <summary>Records the result of a measurement.</summary>
     public void Record(bool isLong)
     {
         if (isLong)

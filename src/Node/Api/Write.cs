@@ -173,15 +173,12 @@ internal abstract class Write : Change, IAuthorizable
 /// <param name="Rejection">The rejection, based on this node's rows; null when there is a transaction.</param>
 internal readonly record struct Plan(ReadOnlyMemory<byte> Transaction, Problem? Rejection)
 {
-    /// <summary>A plan that proposes a transaction.</summary>
     public static Plan Propose(ReadOnlyMemory<byte> transaction) => new(transaction, Rejection: null);
 
-    /// <summary>A plan that rejects the write.</summary>
     public static Plan Reject(Problem problem) => new(Transaction: default, problem);
 }
 
 /// <summary>A write whose transaction does not depend on the current rows.</summary>
-/// <param name="transaction">The transaction, encoded.</param>
 internal abstract class PlainWrite(ReadOnlyMemory<byte> transaction) : Write
 {
     public sealed override Plan Prepare(RequestContext request) => Plan.Propose(transaction);

@@ -32,13 +32,10 @@ internal sealed class WriteMemoryLimits
     private readonly SemaphoreSlim _largeRemovalLock = new(1);
     private readonly LeaseMemory _keyMemoryOfLeases = new();
 
-    /// <summary>The memory budget for the keys of one revision.</summary>
     public long MaxKeyBytes { get; set; } = LargeLeases.DefaultBudget;
 
-    /// <summary>The limit on memory for very long keys.</summary>
     public LongKeyLimit LongKeys { get; } = new();
 
-    /// <summary>The memory budget for the guards of all locks.</summary>
     public long MaxGuardBytes { get; set; } = MemoryPlan.OfProcess.Guards;
 
     /// <summary>How many leases fit into the memory that a leader has for them.</summary>

@@ -33,7 +33,6 @@ internal sealed class WriteThrottle
     /// <summary>Whether any write may wait for a replica that is down, as those without a leader do.</summary>
     public bool MayWaitForReplicas { get; init; }
 
-    /// <summary>The number of writes that are waiting.</summary>
     public int Waiting => _queue.Waiting;
 
     /// <summary>Whether a request's write of the given size must pass the throttle.</summary>
@@ -72,7 +71,6 @@ internal sealed class WriteThrottle
     /// <param name="bytes">How long its transactions are.</param>
     /// <param name="propose">Proposes them. It must not enter the throttle again.</param>
     /// <param name="timedOut">Creates the result for a write that is not admitted in time.</param>
-    /// <param name="deadline">How long the request may take.</param>
     /// <param name="waitsForAll">
     /// Whether it may need more than a majority. Such writes have a lane of their own, since they are slow while a
     /// replica is down.

@@ -112,7 +112,6 @@ internal static class WriteWorkLimits
     /// passes here, so that no kind of write is free. It rejects nothing.
     /// </summary>
     /// <param name="transaction">The transaction, encoded and without an envelope.</param>
-    /// <param name="deadline">When the measurement ends at the latest.</param>
     public static ValueTask ChargeAsync(RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline)
     {
         if (request.Caller is not { Limits.IsEmpty: false } || !request.Cost.TryCharge())

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Host;
 /// The client-facing part of a running node. It owns the listener and the services behind it, and stops them in the
 /// right order.
 /// </summary>
-/// <param name="api">The services that requests use.</param>
 /// <param name="listener">The port; null in a simulation.</param>
 /// <param name="freshness">Keeps an idle node's staleness up to date.</param>
 /// <param name="ending">Cancels the requests that are waiting.</param>
@@ -26,10 +25,8 @@ internal sealed class ApiServer(
     /// </summary>
     private static readonly TimeSpan _gracePeriod = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The services that its requests use.</summary>
     internal NodeServices Node => api;
 
-    /// <summary>The readers of the change feed.</summary>
     internal ChangeHub Feeds => api.Feeds;
 
     /// <summary>Marks the node as not ready, so that no new clients are sent to it.</summary>

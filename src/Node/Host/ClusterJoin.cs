@@ -22,7 +22,6 @@ internal static partial class ClusterJoin
 
     /// <summary>Joins, retrying indefinitely, and then claims the data folder: writes its identity there.</summary>
     /// <param name="folder">Its folder, which is not claimed yet.</param>
-    /// <param name="stop">Cancels the join.</param>
     /// <returns>Why it can't join; null on success.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
     public static async Task<StartFault?> RunAsync(

@@ -14,10 +14,8 @@ namespace RaftCluster.Node.Host;
 /// <summary>The list of features. Every node has all of them, because every node applies every entry.</summary>
 internal static class NodeFeatures
 {
-    /// <summary>The routes of the core and of all features.</summary>
     public static IEnumerable<Route> AllRoutes => Routes.With(Create());
 
-    /// <summary>The metrics of the core and of all features.</summary>
     public static IEnumerable<SeriesDefinition> AllSeries =>
         Series.All.Concat(Create().SelectMany(feature => feature.Series));
 

@@ -31,11 +31,7 @@ internal sealed partial class NodeHost
     /// The cluster id, and the epoch, which counts the cluster's restores and recoveries. Session tokens and feed
     /// cursors carry both, so that those from before a restore are recognized.
     /// </param>
-    /// <param name="consensus">The consensus layer.</param>
-    /// <param name="leases">Tracks the expiry of leases.</param>
-    /// <param name="backups">Creates backups.</param>
     /// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
-    /// <param name="logging">Where it logs.</param>
     /// <param name="time">The cluster's clock, which one wrong machine does not move.</param>
     /// <param name="space">Monitors its free disk space; null if that is not monitored.</param>
     /// <param name="diagnosis">The node's measurements; null to create them.</param>

@@ -47,7 +47,6 @@ internal sealed partial class NodeHost(
 {
     private const long BytesPerMiB = 1 << 20;
 
-    /// <summary>The timeout of each step of a shutdown.</summary>
     private static readonly TimeSpan _stopStepTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Opens the log and the rows, and runs the node on them until it is told to stop.</summary>
@@ -362,7 +361,6 @@ internal sealed partial class NodeHost(
         }
     }
 
-    /// <summary>The options of the consensus layer.</summary>
     public static ConsensusOptions ConsensusOptionsOf(NodeOptions options) =>
         new()
         {

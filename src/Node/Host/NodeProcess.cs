@@ -41,7 +41,6 @@ internal static partial class NodeProcess
     }
 
     /// <summary>Runs a node in a process that may host other nodes too.</summary>
-    /// <param name="stop">Tells it to stop.</param>
     /// <param name="watchTasks">Called with the node's logger before any background work starts.</param>
     internal static async Task<int> RunAsync(
         NodeOptions options,

@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Host;
 /// </summary>
 internal sealed class PeerListener : IAsyncDisposable
 {
-    /// <summary>How long a connection may take to identify its node.</summary>
     private static readonly TimeSpan _identifyTimeout = TimeSpan.FromSeconds(10);
 
     private readonly KestrelServer _server;
@@ -25,10 +24,7 @@ internal sealed class PeerListener : IAsyncDisposable
     private PeerListener(KestrelServer server) => _server = server;
 
     /// <summary>Starts listening.</summary>
-    /// <param name="address">The address to listen on.</param>
     /// <param name="serve">Serves one connection to its end.</param>
-    /// <param name="logging">Where the server logs.</param>
-    /// <param name="slots">The port's connection slots.</param>
     /// <param name="protection">The port's TLS settings; null for plaintext only.</param>
     public static async Task<PeerListener> StartAsync(
         IPEndPoint address,

@@ -20,10 +20,8 @@ internal sealed class StopSignal : IDisposable
             ),
         ];
 
-    /// <summary>Completes when a stop is requested.</summary>
     public Task Requested => _requested.Task;
 
-    /// <summary>Cancelled when a stop is requested.</summary>
     public CancellationToken Token => _stopping.Token;
 
     /// <summary>Cancelled by a signal that arrives after a stop was requested.</summary>

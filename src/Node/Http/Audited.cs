@@ -25,8 +25,6 @@ internal static partial class Audited
     private static readonly ConcurrentDictionary<Handler, string> _names = new();
 
     /// <summary>Returns a handler that logs the request around another handler.</summary>
-    /// <param name="action">The action's name in the log.</param>
-    /// <param name="handler">The handler to wrap.</param>
     /// <param name="writeBody">Writes a body that may contain secrets; null to log the body unchanged.</param>
     /// <param name="onlyAdmins">Whether other callers can change nothing, and so must not fill the log.</param>
     public static Handler As(

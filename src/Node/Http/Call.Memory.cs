@@ -19,7 +19,6 @@ internal sealed partial class Call
     /// <summary>The response length that it has reserved in the memory budget for responses.</summary>
     public long ReservedResponseBytes { get; private set; }
 
-    /// <summary>How long it may wait for memory.</summary>
     public TimeSpan MemoryWait => HasOptions ? Options.Wait : api.Options.Wait;
 
     private Reservation ResponseMemory
@@ -38,7 +37,6 @@ internal sealed partial class Call
 
     /// <summary>Waits for the memory of a response that the budget has just rejected, and reserves it.</summary>
     /// <param name="heldBytes">What the request keeps in memory meanwhile.</param>
-    /// <param name="timeout">How long it may wait.</param>
     /// <returns>False if it got none in time, or waiting requests hold too much already.</returns>
     public async ValueTask<bool> WaitForResponseMemoryAsync(long length, long heldBytes, TimeSpan timeout)
     {

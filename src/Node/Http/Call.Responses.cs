@@ -234,10 +234,8 @@ internal sealed partial class Call
         return EndAsync(JsonText.Write(json => JsonSerializer.Serialize(json, body, type)));
     }
 
-    /// <summary>A revision as an entity tag.</summary>
     public static string ETag(long revision) => string.Create(CultureInfo.InvariantCulture, $"\"{revision}\"");
 
-    /// <summary>Writes a problem as a JSON object.</summary>
     public void WriteProblem(Utf8JsonWriter json, Problem problem, int status, long revision)
     {
         var (code, title) = HttpCodes.Text(problem.Code);

@@ -88,7 +88,6 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public ReadOnlySpan<char> KeyText => target.Path.AsSpan(_keyStart);
 
     /// <summary>Records the table and the key that the path names.</summary>
-    /// <param name="table">The part that names a table.</param>
     /// <param name="keyStart">The offset in the path at which a row's key starts.</param>
     public void SetPathParts(string table, int keyStart)
     {
@@ -202,7 +201,6 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// </summary>
     public (string Name, string Value)[] HashedParameters { get; private set; } = [];
 
-    /// <summary>The raw target of a request.</summary>
     public static RequestTarget TargetOf(HttpContext http) =>
         RequestTarget.Of(http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget);
 }

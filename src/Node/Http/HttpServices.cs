@@ -8,13 +8,11 @@ namespace RaftCluster.Node.Http;
 /// <summary>The services of a node, plus those that only HTTP needs.</summary>
 internal sealed class HttpServices : NodeServices
 {
-    /// <summary>Sets the headers that every response carries.</summary>
     public required ResponseHeaderWriter Headers { get; init; }
 
     /// <summary>Sends requests to other nodes, such as writes to the leader.</summary>
     public required Forwarder Forwarder { get; init; }
 
-    /// <summary>Receives the bodies of requests.</summary>
     public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets) { Time = Time };
 
     /// <summary>

@@ -12,7 +12,6 @@ internal interface IFeature : IAsyncDisposable
     /// <summary>Its routes. The OpenAPI document is generated from them, without a node.</summary>
     IReadOnlyList<Route> Routes => [];
 
-    /// <summary>The definitions of its metrics.</summary>
     IReadOnlyList<SeriesDefinition> Series { get; }
 
     /// <summary>

@@ -7,10 +7,8 @@ namespace RaftCluster.Node.Http;
 /// <summary>Another protocol on the port of the HTTP API. It is offered the requests that match no route.</summary>
 internal interface IOtherProtocol
 {
-    /// <summary>Whether a request belongs to this protocol.</summary>
     bool Accepts(HttpRequest request, string path);
 
-    /// <summary>Handles a request that belongs to this protocol.</summary>
     ValueTask RespondAsync(Call call, string path);
 
     /// <summary>
@@ -19,7 +17,6 @@ internal interface IOtherProtocol
     /// <returns>Whether it did.</returns>
     bool TryReject(HttpContext http, Problem problem);
 
-    /// <summary>The credentials in a request of this protocol.</summary>
     Credentials CredentialsOf(HttpRequest request, NodeSecurity security);
 
     /// <summary>Records a finished call in the protocol's own metrics, instead of those of HTTP.</summary>

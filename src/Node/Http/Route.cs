@@ -5,7 +5,6 @@ using RaftCluster.Node.Http.Access;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Handles one request.</summary>
 internal delegate ValueTask Handler(Call call);
 
 /// <summary>
@@ -82,7 +81,6 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>Its index among all routes, by which the metrics find its counters.</summary>
     public int Number { get; } = Interlocked.Increment(ref _routeCount) - 1;
 
-    /// <summary>Handles a request to this path.</summary>
     public ValueTask RespondAsync(Call call)
     {
         call.Route = this;

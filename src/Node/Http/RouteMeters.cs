@@ -19,7 +19,6 @@ internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
     /// </summary>
     private readonly HttpMeters.Meter?[] _meters = new HttpMeters.Meter?[(routeCount + 1) * (Route.MaxVerbs + 1)];
 
-    /// <summary>Records the start of a request.</summary>
     public void Begin() => metrics.Http.Begin();
 
     /// <summary>Records the end of a request: it got its response, or its client disconnected.</summary>

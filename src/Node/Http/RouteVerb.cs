@@ -4,7 +4,6 @@ using RaftCluster.Node.Http.OpenApi;
 namespace RaftCluster.Node.Http;
 
 /// <summary>One HTTP method of a route, with its handler and its description.</summary>
-/// <param name="Verb">The HTTP method.</param>
 /// <param name="Describe">
 /// Builds its description. It is called on demand, so it costs nothing at startup.
 /// </param>

@@ -298,7 +298,6 @@ internal static partial class Routes
         new("/openapi.json", Get(OpenApiPage.RespondAsync, OpenApiPage.Describe)) { RightToRead = Permissions.Public },
     ];
 
-    /// <summary>The routes of the core, and those of the given features.</summary>
     public static IEnumerable<Route> With(IEnumerable<IFeature> features) =>
         [
             _row,

@@ -77,7 +77,6 @@ public abstract partial record Operation
 
 public abstract partial record OperationResult
 {
-    /// <summary>The rows of a range were removed.</summary>
     public sealed record RangeDeleted(long Count) : OperationResult
     {
         internal static RangeDeleted Read(scoped ref SpanReader reader) => new(reader.I64("count"));

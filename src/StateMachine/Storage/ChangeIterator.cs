@@ -54,7 +54,6 @@ internal sealed class ChangeIterator : IChangeIterator
     private KeyRange _wantedKeys = KeyRange.All;
 
     /// <summary>Opens the iterator.</summary>
-    /// <param name="view">The view to read.</param>
     /// <param name="from">The start position, not before the view's floor.</param>
     public ChangeIterator(ReadView view, ChangePosition from)
     {
@@ -90,7 +89,6 @@ internal sealed class ChangeIterator : IChangeIterator
 
     public long Time { get; private set; }
 
-    /// <summary>How many changes the transaction has.</summary>
     public long Count { get; private set; }
 
     /// <summary>The bytes of the transaction's record, as a measure of the cost of iterating over it.</summary>

@@ -36,11 +36,9 @@ internal sealed class ChangedRows : IPastRows
     /// Opens the iterator; null if too much has changed since the revision, or if part of the range was cleared. The
     /// caller then scans the history instead.
     /// </summary>
-    /// <param name="view">The view to read.</param>
     /// <param name="from">The first row key, which is a key with its table in front.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision whose versions are wanted.</param>
-    /// <param name="descending">From the last key to the first.</param>
     public static ChangedRows? TryOpen(
         ReadView view,
         ReadOnlySpan<byte> from,

@@ -65,7 +65,6 @@ internal sealed class ClearedRanges
 
     public ClearedRange? Oldest => _ranges is [var oldest, ..] ? oldest : null;
 
-    /// <summary>Reads the cleared ranges of a store.</summary>
     public static ClearedRanges Read(Database database)
     {
         var ranges = new List<ClearedRange>();

@@ -25,7 +25,6 @@ internal sealed class ClearedRows : IDisposable
     private bool _isInPlace;
 
     /// <summary>Opens the iterator.</summary>
-    /// <param name="view">The view to read in.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision that removed them.</param>

@@ -77,7 +77,6 @@ internal sealed class CountIndex
     /// A revision that the index must reach, even with a short run, because the changes before it are about to be
     /// dropped; 0 for none.
     /// </param>
-    /// <param name="shouldStop">Whether to end early.</param>
     /// <returns>Whether it has written anything.</returns>
     public bool CatchUp(ReadView view, long minRevision, Func<bool> shouldStop)
     {

@@ -258,7 +258,6 @@ internal sealed class CountQuery
 
     private static bool IsBefore(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) => one.SequenceCompareTo(other) < 0;
 
-    /// <summary>How one pass over the change log treats clears.</summary>
     private enum Pass
     {
         /// <summary>It counts every insert and delete, and adds the clears to <see cref="_clears"/>.</summary>

@@ -33,7 +33,6 @@ internal sealed record CountRun(long Start, long End)
     /// </summary>
     public byte Level { get; init; }
 
-    /// <summary>How many keys it has.</summary>
     public long Keys { get; init; }
 
     /// <summary>The added keys minus the removed ones.</summary>

@@ -13,7 +13,6 @@ internal sealed unsafe class Cursor : IDisposable
 
     /// <summary>Opens a cursor.</summary>
     /// <param name="database">The database, which must stay open meanwhile.</param>
-    /// <param name="family">The column family.</param>
     /// <param name="snapshot">The snapshot to read; 0 for the newest state.</param>
     /// <param name="from">The first key.</param>
     /// <param name="to">The exclusive end; empty for no bound.</param>

@@ -47,7 +47,6 @@ internal sealed unsafe partial class Database
             1 + long.Parse(levels[level].AsSpan(levels[level].LastIndexOf(' ')), CultureInfo.InvariantCulture);
     }
 
-    /// <summary>About how many keys a family has.</summary>
     public long KeysOf(Family family)
     {
         // A deletion marker is an entry itself, and cancels another one.

@@ -60,7 +60,6 @@ internal sealed unsafe partial class Database
 
     public string Folder { get; }
 
-    /// <summary>The resources that it may use.</summary>
     public RowStoreOptions Options { get; }
 
     /// <summary>Held while RocksDB has only part of an entry, so that no checkpoint is created meanwhile.</summary>
@@ -79,7 +78,6 @@ internal sealed unsafe partial class Database
 
     public RowGaps Gaps { get; } = new();
 
-    /// <summary>The limit on the disk space that it may use.</summary>
     public SpaceLimit Space { get; }
 
     public CompactionDebt Debt { get; }
@@ -94,8 +92,6 @@ internal sealed unsafe partial class Database
 
     /// <summary>Opens a folder.</summary>
     /// <param name="folder">Its full path.</param>
-    /// <param name="options">The resources that it may use.</param>
-    /// <param name="mode">Whether to create a missing store, and whether to allow writes.</param>
     /// <exception cref="StorageException">It can't be used, a newer version made it, or it is damaged.</exception>
     public static Database Open(string folder, RowStoreOptions options, OpenMode mode = OpenMode.OpenOrCreate)
     {
@@ -282,7 +278,6 @@ internal sealed unsafe partial class Database
         ThrowOnBackgroundErrors();
     }
 
-    /// <summary>The number of failed background flushes and compactions.</summary>
     private ulong CountBackgroundErrors() => _rocks.Number("rocksdb.background-errors");
 
     /// <summary>Whether a background failure has stopped all writes.</summary>
@@ -299,7 +294,6 @@ internal sealed unsafe partial class Database
         }
     }
 
-    /// <summary>Throws if a background flush or compaction has failed.</summary>
     public void ThrowOnBackgroundErrors()
     {
         if (CountBackgroundErrors() > 0)

@@ -59,7 +59,6 @@ internal sealed class DatabaseTuning : IDisposable
     /// <summary>The options of RocksDB's default column family, which must exist but is not used.</summary>
     public nint Default { get; }
 
-    /// <summary>Creates the options of a family.</summary>
     public nint For(Family family)
     {
         // The families with row values get the largest memtables: Rows has the current versions, and History and Former

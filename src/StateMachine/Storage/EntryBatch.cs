@@ -7,7 +7,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// <see cref="EntryJournal"/>: a file from which RocksDB gets it, and from which the next start can finish after a
 /// crash. For one thread.
 /// </summary>
-/// <param name="database">The store.</param>
 /// <param name="budget">How many bytes the batch may hold in memory.</param>
 internal sealed class EntryBatch(Database database, long budget) : IDisposable
 {
@@ -67,7 +66,6 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
         _journal.Commit();
     }
 
-    /// <summary>Resets the batch for the next entry.</summary>
     public void Clear()
     {
         _journal?.Dispose();

@@ -44,7 +44,6 @@ internal sealed class EntryJournal : IDisposable
         _file = new StoreFile(database.Folder, FileName, mode);
     }
 
-    /// <summary>Begins the journal of an entry.</summary>
     public static EntryJournal Create(Database database)
     {
         var journal = new EntryJournal(database, FileMode.Create);
@@ -52,7 +51,6 @@ internal sealed class EntryJournal : IDisposable
         return journal;
     }
 
-    /// <summary>Whether a folder has a journal.</summary>
     public static bool ExistsIn(string folder) => File.Exists(Path.Combine(folder, FileName));
 
     /// <summary>
@@ -76,7 +74,6 @@ internal sealed class EntryJournal : IDisposable
         }
     }
 
-    /// <summary>Adds a batch.</summary>
     public void Add(WriteBatch batch) => Add(Batch, batch.Bytes);
 
     /// <summary>Adds a step that moves a version from <see cref="Family.Rows"/> into the history.</summary>

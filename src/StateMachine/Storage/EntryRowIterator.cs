@@ -33,7 +33,6 @@ internal sealed class EntryRowIterator : IRowIterator
     /// <param name="cleared">The cleared ranges, whose rows are skipped.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
-    /// <param name="descending">From the last key to the first.</param>
     public EntryRowIterator(
         Database database,
         PendingRows pending,

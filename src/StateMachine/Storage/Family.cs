@@ -1,6 +1,5 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The column families of a store.</summary>
 internal enum Family
 {
     /// <summary>The current version of each row.</summary>

@@ -7,7 +7,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class FetchedRows(Database database)
 {
-    /// <summary>The number of keys in one batched lookup.</summary>
     private const int BatchSize = 32;
 
     /// <summary>The memory for keys and records. Rows beyond it are searched for when they are needed.</summary>

@@ -36,10 +36,8 @@ internal sealed class HistoryIterator : IPastRows
     private bool _isLookedUp;
 
     /// <summary>Opens the iterator.</summary>
-    /// <param name="view">The view to read.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
-    /// <param name="descending">From the last key to the first.</param>
     public HistoryIterator(
         ReadView view,
         ReadOnlySpan<byte> from,

@@ -10,7 +10,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal static class HistoryKey
 {
-    /// <summary>The length of the revision at the end.</summary>
     public const int RevisionLength = 8;
 
     /// <summary>

@@ -16,7 +16,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// </para>
 /// Each Find method returns whether it has found a version, which is then in <see cref="Value"/>.
 /// </remarks>
-/// <param name="view">The view to read in.</param>
 /// <param name="end">
 /// A history key after all rows that will be requested, which bounds the searches; null for none.
 /// </param>

@@ -29,7 +29,6 @@ public sealed class HistoryReplay : IDisposable
         Position = instance.Start;
     }
 
-    /// <summary>The position reached so far.</summary>
     public AppliedPosition Position { get; private set; }
 
     /// <summary>Opens the store in a folder.</summary>
@@ -71,9 +70,7 @@ public sealed class HistoryReplay : IDisposable
     public void Begin(in RecordedTransaction transaction) => _application.Begin(Position, transaction);
 
     /// <summary>Replays an insert or an update.</summary>
-    /// <param name="operation">Which of the two.</param>
     /// <param name="table">The table's name, in UTF-8.</param>
-    /// <param name="version">Which version of the row it is.</param>
     /// <param name="contentType">The value's media type; empty for none.</param>
     /// <exception cref="HistoryMismatchException">
     /// An inserted row already exists, or an updated row does not.
@@ -101,8 +98,6 @@ public sealed class HistoryReplay : IDisposable
     }
 
     /// <summary>Stores a record of a subscription, unless it refers to changes that this store does not have.</summary>
-    /// <param name="name">The subscription.</param>
-    /// <param name="part">Which record.</param>
     /// <param name="record">The record, as the other store has it.</param>
     /// <param name="isAtEnd">Whether this store has caught up with the other one.</param>
     /// <exception cref="StorageException">The disk failed.</exception>

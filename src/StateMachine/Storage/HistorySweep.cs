@@ -31,7 +31,6 @@ internal sealed class HistorySweep(Database database)
     // All changes before this revision have been deleted.
     private long _nextRevision;
 
-    /// <summary>The folder that it sweeps.</summary>
     public Database Database => database;
 
     /// <summary>Deletes some of the history below the floor.</summary>
@@ -42,7 +41,6 @@ internal sealed class HistorySweep(Database database)
     /// <param name="max">
     /// The approximate maximum number of versions and changes. A revision is always processed completely.
     /// </param>
-    /// <param name="stop">Cancelled to end early.</param>
     /// <returns>How many were removed; less than <paramref name="max"/> when there is no more.</returns>
     public long Run(long floor, ClearedRanges cleared, long max, CancellationToken stop)
     {
@@ -85,7 +83,6 @@ internal sealed class HistorySweep(Database database)
     /// a low disk these may be most of what can be reclaimed: the rows that a delete has just removed.
     /// </summary>
     /// <param name="floor">The oldest revision that can still be read; everything below is swept.</param>
-    /// <param name="stop">Cancelled to end early.</param>
     public void RunAtFloor(long floor, CancellationToken stop)
     {
         Span<byte> from = stackalloc byte[8];

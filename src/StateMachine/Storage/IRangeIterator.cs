@@ -1,6 +1,5 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Iterates over the rows of a range in a view.</summary>
 internal interface IRangeIterator : IDisposable
 {
     /// <summary>The row's key, without its table; valid until the next move.</summary>

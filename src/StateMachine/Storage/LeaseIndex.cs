@@ -40,14 +40,11 @@ internal sealed class LeaseIndex
     /// </summary>
     public bool IsInUse { get; private set; }
 
-    /// <summary>Writes the prefix that all keys of a lease share.</summary>
     public static void WritePrefix(Span<byte> target, long lease) =>
         BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
-    /// <summary>The row key within a key of this index.</summary>
     public static ReadOnlySpan<byte> RowKeyOf(ReadOnlySpan<byte> key) => key[LeaseLength..];
 
-    /// <summary>Adds a row to a lease's list, or removes it.</summary>
     public void Set(long lease, in RowId row, bool listed)
     {
         // A row key takes one byte besides its table's name and its key.
@@ -77,7 +74,6 @@ internal sealed class LeaseIndex
         }
     }
 
-    /// <summary>How many rows a lease has.</summary>
     public long CountOf(long lease)
     {
         if (!_counts.TryGetValue(lease, out var count))

@@ -6,10 +6,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// Iterates over a range at a view's own revision. It jumps over the known <see cref="RowGaps"/>, and reports those
 /// that it meets among its first rows.
 /// </summary>
-/// <param name="view">The view to read.</param>
 /// <param name="from">The first row key.</param>
 /// <param name="to">The exclusive end, as a row key.</param>
-/// <param name="descending">From the last key to the first.</param>
 /// <param name="fillsCache">Whether the blocks that it reads stay in RocksDB's cache.</param>
 internal sealed class ListIterator(ReadView view, byte[] from, byte[] to, bool descending, bool fillsCache)
     : IRangeIterator

@@ -8,7 +8,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// rows) while a backup's changes are replayed. An incremental backup has them only as of its end. A replay that stops
 /// earlier must not use those: they would mark events as finished whose effects or dead letters are not restored.
 /// </summary>
-/// <param name="changes">The store.</param>
 internal sealed class ProgressReplay(RowChanges changes)
 {
     private static readonly byte[] _definitionsTable = Encoding.UTF8.GetBytes(SystemTables.Subscriptions);

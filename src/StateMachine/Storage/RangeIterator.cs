@@ -38,10 +38,8 @@ internal sealed class RangeIterator : IRangeIterator
     private bool _onCurrent;
 
     /// <summary>Opens the iterator.</summary>
-    /// <param name="view">The view to read.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key; the table's end if the range has none.</param>
-    /// <param name="descending">From the last key to the first.</param>
     public RangeIterator(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
     {
         _view = view;

@@ -33,7 +33,6 @@ internal sealed class RemovedKeys
     /// <summary>Whether <see cref="Take"/> may find something.</summary>
     public bool HasNew => _hasNew;
 
-    /// <summary>Records that a row was removed.</summary>
     public void Add(ReadOnlySpan<byte> rowKey)
     {
         if (++_skipped < Stride)

@@ -11,7 +11,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// A row is known by its position: the number of its chunk, then its offset there in units of 32 bytes. Chunks are
 /// numbered from 1, and no number is used twice. So a later row has a higher position, and 0 is no position.
 /// </remarks>
-/// <param name="maxBytes">The maximum memory of all chunks.</param>
 internal sealed unsafe class RowArena(long maxBytes)
 {
     private const int ChunkBytes = 128 << 10;
@@ -35,7 +34,6 @@ internal sealed unsafe class RowArena(long maxBytes)
     // The units of all rows that were neither removed nor dropped.
     private long _liveUnits;
 
-    /// <summary>The memory of all chunks.</summary>
     public long Bytes => (long)Count * ChunkBytes;
 
     private int Count => (int)(_end - _first);

@@ -41,7 +41,6 @@ internal sealed partial class RowChanges(
     private readonly FoundRow _found = new(database.WrittenRows);
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
 
-    // The list of each lease's rows.
     private readonly LeaseIndex _leases = new(database, batch);
     private StoredState _stored = new(revision, cleared);
     private bool _usesFormer = database.UsesFormer;
@@ -218,7 +217,6 @@ internal sealed partial class RowChanges(
 
     public long CountOfLease(long lease) => _leases.CountOf(lease);
 
-    /// <summary>Adds a row to a lease's list of rows, or removes it.</summary>
     public void SetListed(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
 
     /// <summary>Removes the rows of a range one by one, lists them in the changes, and returns their number.</summary>

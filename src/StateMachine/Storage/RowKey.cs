@@ -83,7 +83,6 @@ internal static class RowKey
         prefix[^1]++;
     }
 
-    /// <summary>The table's name.</summary>
     public static ReadOnlySpan<byte> TableOf(ReadOnlySpan<byte> rowKey) => rowKey.Slice(1, rowKey[0]);
 
     /// <summary>The key without its table.</summary>

@@ -21,7 +21,6 @@ public sealed partial class RowStore
 
     /// <summary>Brings the count index up to date, on the caller's thread.</summary>
     /// <param name="minRevision">A revision that the index must reach, unless it is stopped.</param>
-    /// <param name="stop">Cancelled to end early.</param>
     /// <returns>
     /// The last revision that the index covers; 0 if the store is closing or is switching to a snapshot.
     /// </returns>

@@ -199,7 +199,6 @@ public sealed partial class RowStore
     /// False is for freeing space: nothing is then copied into the history.
     /// </param>
     /// <param name="freeSpace">The available disk space.</param>
-    /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="rows">What it has done.</param>
     /// <returns>False if there are none, or they must wait for more disk space or a higher floor.</returns>
     private bool TrySettle(bool keepsVersionsAtFloor, long freeSpace, long max, out SettledRows rows)

@@ -105,7 +105,6 @@ public sealed partial class RowStore : IStateMachine
 
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>
-    /// <param name="options">The resources that it may use.</param>
     /// <exception cref="StorageException">
     /// The folder can't be used, or a newer version of this code wrote it.
     /// </exception>

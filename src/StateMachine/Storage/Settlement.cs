@@ -22,7 +22,6 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
     /// <param name="withVersions">
     /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
     /// </param>
-    /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="work">What it has done.</param>
     /// <returns>The ranges that remain.</returns>
     public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long max, out SettledRows work)

@@ -46,7 +46,6 @@ internal sealed class SpaceLimit
     // Whether RunUnlimited is running.
     private volatile bool _isUnlimited;
 
-    /// <summary>Creates the limit for a store that is about to be opened.</summary>
     public SpaceLimit(string folder)
     {
         var environment = RocksApi.rocksdb_create_default_env();
@@ -90,7 +89,6 @@ internal sealed class SpaceLimit
         }
     }
 
-    /// <summary>Called when the store has been opened for writing.</summary>
     public void OnOpened(RocksFolder rocks)
     {
         _rocks = rocks;

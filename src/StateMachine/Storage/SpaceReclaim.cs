@@ -60,7 +60,6 @@ internal static class SpaceReclaim
     /// <param name="lastRemovalSequence">RocksDB's sequence number at or after the last removal.</param>
     /// <param name="free">Returns the current free disk space.</param>
     /// <param name="all">Whether to rewrite every family with any removal, rather than only those with many.</param>
-    /// <param name="stop">Cancelled to end between two families.</param>
     /// <returns>Whether all of it was done; otherwise it is worth another try later.</returns>
     public static bool Run(
         Database database,
@@ -145,9 +144,7 @@ internal static class SpaceReclaim
     /// An upper bound for the space that a rewrite needs: the live data, measured by a scan, plus the deletion markers
     /// on their way to the lowest level.
     /// </summary>
-    /// <param name="database">The store.</param>
     /// <param name="max">Where to stop adding up.</param>
-    /// <param name="stop">Cancelled to end early.</param>
     private static long SpaceNeededFor(Database database, Family family, long max, CancellationToken stop)
     {
         var files = database.FilesOf(family);

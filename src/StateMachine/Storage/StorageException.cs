@@ -1,15 +1,11 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The kinds of storage failures.</summary>
 public enum StorageFault
 {
-    /// <summary>The disk or the file system failed.</summary>
     Disk,
 
-    /// <summary>There is no space left.</summary>
     DiskFull,
 
-    /// <summary>What is on disk is damaged.</summary>
     Corrupt,
 
     /// <summary>Another process, or another store of this one, has the folder open.</summary>
@@ -28,10 +24,6 @@ public enum StorageFault
 /// </summary>
 public sealed class StorageException : Exception
 {
-    /// <summary>Describes a failure.</summary>
-    /// <param name="fault">What kind it is.</param>
-    /// <param name="reason">What happened, in one line.</param>
-    /// <param name="cause">The failure underneath, if there is one.</param>
     public StorageException(string folder, StorageFault fault, string reason, Exception? cause = null)
         : base($"store in {folder}: {reason}", cause)
     {
@@ -40,10 +32,8 @@ public sealed class StorageException : Exception
         Reason = reason;
     }
 
-    /// <summary>The store's folder.</summary>
     public string Folder { get; }
 
-    /// <summary>What kind of failure it is.</summary>
     public StorageFault Fault { get; }
 
     /// <summary>What happened, in one line: the message without the folder.</summary>

@@ -31,7 +31,6 @@ internal sealed class StoreFile : IDisposable
 
     public long Length { get; private set; }
 
-    /// <summary>Adds bytes at the end.</summary>
     public void Append(ReadOnlySpan<byte> bytes)
     {
         try
@@ -64,7 +63,6 @@ internal sealed class StoreFile : IDisposable
         }
     }
 
-    /// <summary>Syncs the file to disk.</summary>
     public void Sync() => TranslateErrors(() => FileSync.Sync(_handle, _path));
 
     /// <summary>Unlinks the file. It stays readable while it is open.</summary>

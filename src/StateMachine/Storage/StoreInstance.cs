@@ -52,7 +52,6 @@ internal sealed class StoreInstance : IDisposable
     /// </summary>
     public CountIndex Counts { get; }
 
-    /// <summary>Applies the transactions of an entry.</summary>
     public EntryApplication Application { get; }
 
     public Sites.SiteRevisions SiteRevisions => Application.SiteRevisionsSince(Start.Revision);
@@ -135,7 +134,6 @@ internal sealed class StoreInstance : IDisposable
     /// <param name="withVersions">
     /// Whether to keep the rows' last versions readable. Otherwise only tombstones are written.
     /// </param>
-    /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="rows">What it has done.</param>
     public void Settle(bool withVersions, long max, out SettledRows rows) =>
         _changes.OnSettled(

@@ -4,7 +4,6 @@ using System.Text;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>A summary of a store's content, produced by reading and checking every record.</summary>
-/// <param name="Position">The applied position.</param>
 /// <param name="OldestRevision">The oldest revision that can be read.</param>
 /// <param name="Tables">
 /// How many rows each table has now, in the order of the tables' lengths and names; those without rows are left out.
@@ -18,7 +17,6 @@ public sealed record StoreSurvey(
 )
 {
     /// <summary>Reads every record of a store that no process has open for use; its folder is only read.</summary>
-    /// <param name="stop">Cancelled to end early.</param>
     /// <exception cref="StorageException">
     /// Something in it is damaged (<see cref="StorageFault.Corrupt"/>), or a newer version of this code made it.
     /// </exception>
@@ -110,6 +108,4 @@ public sealed record StoreSurvey(
     }
 }
 
-/// <summary>How many rows a table has.</summary>
-/// <param name="Rows">How many.</param>
 public sealed record TableRows(string Name, long Rows);

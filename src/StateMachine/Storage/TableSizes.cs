@@ -26,7 +26,6 @@ internal sealed class TableSizes
     }
 
     /// <summary>Loads the counts of a store, or recounts them.</summary>
-    /// <param name="database">The store.</param>
     /// <param name="batch">The batch of the entries to come.</param>
     /// <param name="cleared">The cleared ranges whose rows are still in place.</param>
     public static TableSizes Open(Database database, EntryBatch batch, long revision, ClearedRanges cleared)

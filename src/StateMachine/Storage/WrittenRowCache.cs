@@ -107,7 +107,6 @@ internal sealed unsafe class WrittenRowCache(long maxBytes)
         }
     }
 
-    /// <summary>Forgets a row.</summary>
     public void Remove(ReadOnlySpan<byte> rowKey)
     {
         var slot = SlotOf(rowKey, XxHash3.HashToUInt64(rowKey));

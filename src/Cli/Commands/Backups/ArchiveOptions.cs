@@ -58,7 +58,6 @@ internal sealed class ArchiveOptions
     /// <summary>The argument for a URL, a folder or a file. A full path can't be taken for an option.</summary>
     internal static string ToArgument(string location) => IsUrl(location) ? location : Path.GetFullPath(location);
 
-    /// <summary>The specified options, as arguments of <c>raftcluster-node</c>.</summary>
     internal IEnumerable<string> ToArguments(ParseResult parsed) =>
         [
             .. _texts

@@ -2,12 +2,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Displays a backup's progress on one terminal line.</summary>
 internal sealed class BackupProgressLine(Terminal terminal) : IProgress<BackupProgress>
 {
     private readonly ProgressLine _line = new(terminal);
 
-    /// <summary>Whether any progress has been reported.</summary>
     internal bool HasStarted { get; private set; }
 
     /// <inheritdoc/>
@@ -22,6 +20,5 @@ internal sealed class BackupProgressLine(Terminal terminal) : IProgress<BackupPr
         );
     }
 
-    /// <summary>Ends the progress line.</summary>
     internal void End() => _line.End();
 }

@@ -32,7 +32,6 @@ internal sealed class RevisionOptions
                 + "and keeps the history.",
         };
 
-    /// <summary>Returns the specified options as arguments for <c>raftcluster-node</c>.</summary>
     internal IEnumerable<string> ToArguments(ParseResult parsed) =>
         new[] { Raise, Keep, Skip }.Where(option => parsed.GetValue(option)).Select(static option => option.Name);
 }

@@ -52,7 +52,6 @@ internal sealed class SavedFile : IAsyncDisposable
     }
 
     /// <summary>Syncs the file and renames it to its final name.</summary>
-    /// <param name="overwrites">Whether to replace an existing file.</param>
     /// <exception cref="IOException">The disk failed, or there is something of that name.</exception>
     internal async Task SaveAsync(bool overwrites)
     {

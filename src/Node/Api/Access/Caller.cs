@@ -22,7 +22,6 @@ namespace RaftCluster.Node.Api;
 /// </para>
 /// </remarks>
 /// <param name="Name">The token's name, or <c>ISSUER:SUBJECT</c> for a JWT.</param>
-/// <param name="Right">What it may do.</param>
 /// <param name="On">The scopes that it is limited to; empty for all rows.</param>
 internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On)
 {
@@ -97,7 +96,6 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>The caller in a write that reveals nothing about the rows.</summary>
     public Caller AsWriter() => Writer ?? this;
 
-    /// <summary>Requires at least the given right.</summary>
     public Problem? Require(Right right)
     {
         if (Right >= right)
@@ -146,10 +144,8 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
                 "expires"
             );
 
-    /// <summary>Requires access to a range of keys.</summary>
     public Problem? Require(string table, KeyRange keys) => Covers(table, keys) ? null : RowsOutOfScope(table);
 
-    /// <summary>Requires access to a row.</summary>
     public Problem? Require(string table, ReadOnlyMemory<byte> key) =>
         Covers(table, key) ? null : RowsOutOfScope(table);
 
@@ -168,10 +164,8 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             : caller.Require(keys.Table, keys.Start);
     }
 
-    /// <summary>Whether it has access to every row of a scope.</summary>
     public bool Covers(Scope other) => !IsLimited || On.Any(scope => scope.Covers(other));
 
-    /// <summary>Whether it has access to a row.</summary>
     public bool Covers(string table, ReadOnlyMemory<byte> key)
     {
         // Each put and get comes here, and a lambda would allocate.
@@ -244,7 +238,6 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             );
 
     /// <summary>The error for a request that is outside the token's scopes.</summary>
-    /// <param name="what">What the request is about, for the message.</param>
     public Problem OutOfScope(string what) =>
         new(ProblemCode.Forbidden, $"the token '{Name}' is for {FormatScopes()}, and not for {what}");
 

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Api;
 /// of two seconds, during which further reads are rejected. Exempt requests renew or release what the caller holds,
 /// such as a lock. The ordinary limits must not stop them, so they have a balance of their own.
 /// </remarks>
-/// <param name="owner">The table that holds the account.</param>
 internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvider time)
 {
     /// <summary>How often a long request looks up whether its caller's limits were changed.</summary>
@@ -37,15 +36,12 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     private long _open;
     private bool _isRemoved;
 
-    /// <summary>The caller's name.</summary>
     public string Name => name;
 
     /// <summary>How many of its requests are open.</summary>
     public long Open => Volatile.Read(ref _open);
 
     /// <summary>Admits a request. If it passes, it counts as open until <see cref="Leave"/>.</summary>
-    /// <param name="limits">The caller's current limits.</param>
-    /// <param name="kind">The kind of the request.</param>
     /// <param name="rejection">Why it may not pass; null if it may.</param>
     /// <param name="spareSlots">By how many requests it may exceed the limit <c>open</c>.</param>
     /// <returns>False if the account was removed from its table meanwhile, and nothing was decided.</returns>
@@ -116,7 +112,6 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         return Volatile.Read(ref _exempt)?.TakeAsync(1, cancellation) ?? Task.CompletedTask;
     }
 
-    /// <summary>Ends a request that was admitted.</summary>
     public void Leave()
     {
         lock (_gate)
@@ -126,9 +121,7 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     }
 
     /// <summary>Admits a parsed transaction, whose request was admitted, and charges its operations.</summary>
-    /// <param name="operations">How many operations it has.</param>
     /// <param name="writeBytes">Its length if it writes and that is not charged yet; otherwise 0.</param>
-    /// <param name="reads">Whether it reads rows.</param>
     /// <returns>Why it may not pass; null if it may.</returns>
     public Problem? AdmitTransaction(int operations, long writeBytes, bool reads)
     {

@@ -11,10 +11,8 @@ namespace RaftCluster.Node.Api;
 /// <param name="capacity">How many accounts it holds before new users of an issuer share one.</param>
 internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollector
 {
-    /// <summary>The largest capacity.</summary>
     public const int MaxCapacity = 100_000;
 
-    /// <summary>How many callers are reported.</summary>
     public const int MaxReported = 20;
 
     /// <summary>
@@ -32,7 +30,6 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     private long _sweptAt = time.GetTimestamp();
     private int _count;
 
-    /// <summary>The capacity for a node with a heap of this size.</summary>
     public static int CapacityFor(long heap) => (int)Math.Min(MaxCapacity, heap / HeapPerAccount);
 
     /// <summary>Admits a request.</summary>
@@ -65,7 +62,6 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
             .ThenBy(static entry => entry.Name, StringComparer.Ordinal)
             .Take(MaxReported);
 
-    /// <summary>Counts a rejection for the metrics.</summary>
     public void CountRejection(Limit limit) => Interlocked.Increment(ref _rejections[(int)limit]);
 
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)

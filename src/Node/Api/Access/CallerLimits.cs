@@ -4,7 +4,6 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a limit of a caller counts.</summary>
 internal enum Limit
 {
     /// <summary>Requests a second. Each operation of a transaction, batch or upload is one.</summary>
@@ -23,23 +22,19 @@ internal enum Limit
 /// <summary>How much one caller may use of each node. Null means no limit.</summary>
 internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? ReadBytes, long? Open)
 {
-    /// <summary>The largest value of any limit.</summary>
     public const int MaxValue = int.MaxValue;
 
     /// <summary>The names of the limits in JSON and in metrics, indexed by <see cref="Limit"/>.</summary>
     public static ImmutableArray<string> Names { get; } = ["requests", "writeBytes", "readBytes", "open"];
 
-    /// <summary>No limit at all.</summary>
     public static CallerLimits None { get; } = new(null, null, null, null);
 
     /// <summary>The defaults for a signed-in user whose rights are limited to some rows.</summary>
     public static CallerLimits OfSignedInUser { get; } =
         new(Requests: 200, WriteBytes: 1 << 20, ReadBytes: 16 << 20, Open: 64);
 
-    /// <summary>Whether it limits nothing.</summary>
     public bool IsEmpty => this is { Requests: null, WriteBytes: null, ReadBytes: null, Open: null };
 
-    /// <summary>The value of one limit.</summary>
     public long? this[Limit limit] =>
         limit switch
         {

@@ -2,8 +2,6 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>What a caller has used of one node.</summary>
 /// <param name="Requests">The requests and operations that were admitted.</param>
-/// <param name="WriteBytes">The bytes that it sent.</param>
-/// <param name="ReadBytes">The bytes of rows that were read for it.</param>
 /// <param name="Rejected">The requests that a limit rejected.</param>
 internal readonly record struct CallerUsage(long Requests, long WriteBytes, long ReadBytes, long Rejected)
 {
@@ -13,7 +11,6 @@ internal readonly record struct CallerUsage(long Requests, long WriteBytes, long
     /// <summary>One number by which callers are ranked.</summary>
     public long Load => Requests + Rejected + ((WriteBytes + ReadBytes) / BytesPerRequest);
 
-    /// <summary>The sum of two usages.</summary>
     public CallerUsage Plus(in CallerUsage other) =>
         new(
             Requests + other.Requests,

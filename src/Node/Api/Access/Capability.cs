@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Api;
 [Flags]
 internal enum Capability : byte
 {
-    /// <summary>Nothing.</summary>
     None = 0,
 
     /// <summary>The state of the nodes and the cluster, metrics and logs.</summary>
@@ -17,10 +16,8 @@ internal enum Capability : byte
     /// <summary>Making, reading, renewing and ending leases.</summary>
     Leases = 2,
 
-    /// <summary>Subscriptions.</summary>
     Subscriptions = 4,
 
-    /// <summary>All of them.</summary>
     All = Monitor | Leases | Subscriptions,
 }
 
@@ -30,7 +27,6 @@ internal static class Capabilities
     /// <summary>The names of the capabilities, in the order of their bits.</summary>
     public static ImmutableArray<string> Names { get; } = ["monitor", "leases", "subscriptions"];
 
-    /// <summary>The names of a set of capabilities.</summary>
     public static IEnumerable<string> NamesOf(Capability set) => Names.Where((_, bit) => ((int)set & (1 << bit)) != 0);
 
     /// <summary>Reads the member of an object; <paramref name="absent"/> if it is missing.</summary>

@@ -4,7 +4,6 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>What a request does with a lease.</summary>
 internal enum LeaseUse
 {
     /// <summary>It lists the lease's rows.</summary>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>The parameters with which a token's secret is derived from a password, by PBKDF2 with SHA-256.</summary>
 /// <param name="Salt">The salt, in hexadecimal.</param>
-/// <param name="Rounds">The number of iterations.</param>
 internal sealed record PasswordSalt(string Salt, int Rounds);
 
 /// <summary>
@@ -18,7 +17,6 @@ internal sealed record PasswordSalt(string Salt, int Rounds);
 /// guessed, so each derivation is expensive, and a node runs one at a time. Later requests carry the derived secret,
 /// which is as quick to check as any other.
 /// </summary>
-/// <param name="time">Measures how long an attempt has waited.</param>
 internal sealed class Passwords(TimeProvider time)
 {
     /// <summary>
@@ -76,10 +74,7 @@ internal sealed class Passwords(TimeProvider time)
     }
 
     /// <summary>Checks a user's password.</summary>
-    /// <param name="name">The user.</param>
     /// <param name="token">Its row, which has a salt.</param>
-    /// <param name="password">What the client has sent.</param>
-    /// <param name="cancellation">Cancelled when the client stops waiting.</param>
     /// <returns>
     /// The token's secret, or null for a wrong password. <c>IsBusy</c> means that too many attempts are waiting, and
     /// nothing was checked.

@@ -24,7 +24,6 @@ internal enum Right : byte
     Admin,
 }
 
-/// <summary>Converts rights to and from their names.</summary>
 internal static class Rights
 {
     /// <summary>The rights in the order of <see cref="Names"/>. <see cref="Right.None"/> has no name.</summary>
@@ -40,7 +39,6 @@ internal static class Rights
     /// <summary>The names of the rights that a token can have.</summary>
     public static ImmutableArray<string> Names { get; } = ["monitor", "read", "write", "admin", "site"];
 
-    /// <summary>A right's name.</summary>
     public static string Text(Right right) => Names[_rights.IndexOf(right)];
 
     /// <summary>The right with the given name; null if there is none.</summary>

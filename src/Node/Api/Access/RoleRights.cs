@@ -16,7 +16,6 @@ internal static class RoleRights
     /// may write. For example, with roles that read <c>a/</c> and write <c>a/b/</c>, the reader covers <c>a/</c>, and
     /// the writer and the result cover <c>a/b/</c>. If no row allows both, the result is the reader.
     /// </summary>
-    /// <param name="token">The token without its roles.</param>
     /// <param name="permissions">The permissions of all its roles.</param>
     public static Caller Join(Caller token, IReadOnlyList<KeyPermission> permissions)
     {

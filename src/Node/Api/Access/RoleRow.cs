@@ -8,8 +8,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>What a role may do to one key of <c>kv</c>, or to a range.</summary>
 /// <param name="Key">The key, or the first one of the range.</param>
 /// <param name="End">The exclusive end of the range, empty for no bound; null for a single key.</param>
-/// <param name="Reads">Whether it may read them.</param>
-/// <param name="Writes">Whether it may write them.</param>
 internal sealed record KeyPermission(byte[] Key, byte[]? End, bool Reads, bool Writes)
 {
     /// <summary>
@@ -44,7 +42,6 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
             ? rows.Get(SystemTables.Roles, key, rows.Position.Revision)
             : null;
 
-    /// <summary>Parses a stored role.</summary>
     public static RoleRow Read(ReadOnlyMemory<byte> stored)
     {
         using var json = JsonDocument.Parse(stored);
@@ -70,7 +67,6 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
                 .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key))
         );
 
-    /// <summary>Serializes the role for its row.</summary>
     public byte[] ToJson() =>
         Core.Tables.JsonText.Write(json =>
         {
@@ -101,7 +97,6 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
 /// </param>
 internal readonly record struct RoleGrant(string Name, long Created)
 {
-    /// <summary>The maximum number of roles of one token.</summary>
     public const int MaxPerToken = 64;
 
     /// <summary>Finds the role's row; null when the role was deleted.</summary>

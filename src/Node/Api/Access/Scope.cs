@@ -43,10 +43,8 @@ internal sealed record Scope(string Table, string Prefix)
         return null;
     }
 
-    /// <summary>Whether it contains all rows of another scope.</summary>
     public bool Covers(Scope other) => Covers(other.Table, other.Keys);
 
-    /// <summary>Whether it contains a row.</summary>
     public bool Covers(string table, ReadOnlySpan<byte> key) => table == Table && Keys.Contains(key);
 
     /// <summary>Whether it contains a whole range. An empty end means that a range has no upper bound.</summary>

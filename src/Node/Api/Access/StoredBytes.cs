@@ -4,7 +4,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>A scope that a caller may write.</summary>
-/// <param name="Scope">The rows.</param>
 /// <param name="MaxBytes">The bytes of keys and values that it may hold; null for no limit.</param>
 internal sealed record ScopeQuota(Scope Scope, long? MaxBytes);
 

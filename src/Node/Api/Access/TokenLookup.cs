@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads what a token may do.</summary>
 internal sealed class TokenLookup(string name) : Lookup
 {
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
@@ -12,7 +11,6 @@ internal sealed class TokenLookup(string name) : Lookup
             : new Result.Rejected(TokenRevocation.Absent(name) with { Revision = revision });
 }
 
-/// <summary>Lists all tokens.</summary>
 internal sealed class TokenListing : Lookup
 {
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>

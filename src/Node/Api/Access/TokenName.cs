@@ -7,14 +7,12 @@ namespace RaftCluster.Node.Api;
 /// <summary>The names of tokens. They include usual common names of certificates, as <c>system:master</c>.</summary>
 internal static class TokenName
 {
-    /// <summary>What a name looks like, for a message.</summary>
     public const string Form = "1 to 64 letters, digits, '-', '_', '.', ':' or '@'";
 
     private static readonly SearchValues<char> _allowed = SearchValues.Create(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.:@"
     );
 
-    /// <summary>Whether a token may have this name.</summary>
     public static bool IsValid(ReadOnlySpan<char> text) =>
         text.Length is >= 1 and <= 64 && !text.ContainsAnyExcept(_allowed);
 

@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Revokes a token.</summary>
 internal sealed class TokenRevocation(string name)
     : PlainWrite(
         EntryCodec.EncodeTransaction(
@@ -21,6 +20,5 @@ internal sealed class TokenRevocation(string name)
             _ => throw Expect.Unhandled(outcome),
         };
 
-    /// <summary>The error for a token that does not exist.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no token '{name}'", "name");
 }

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Api;
 /// A token as it is stored in <see cref="SystemTables.Tokens"/>, under its name. A reader of the row can't reconstruct
 /// the token: only a hash of the secret is stored, and a generated secret is 32 random bytes.
 /// </summary>
-/// <param name="Right">What it may do.</param>
 /// <param name="On">The scopes that it is limited to; empty for all rows.</param>
 /// <param name="Hash">SHA-256 of its secret.</param>
 internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, ImmutableArray<byte> Hash)
@@ -66,15 +65,12 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         return System.Buffers.Text.Base64Url.EncodeToString(secret);
     }
 
-    /// <summary>The hash that is stored for a secret.</summary>
     public static byte[] HashOf(ReadOnlySpan<char> secret) =>
         SHA256.HashData(Encoding.UTF8.GetBytes(secret.ToString()));
 
-    /// <summary>Whether this is its secret.</summary>
     public bool MatchesSecret(ReadOnlySpan<char> secret) =>
         CryptographicOperations.FixedTimeEquals(HashOf(secret), Hash.AsSpan());
 
-    /// <summary>Parses a stored token.</summary>
     public static TokenRow Read(ReadOnlyMemory<byte> stored)
     {
         using var json = JsonDocument.Parse(stored);
@@ -106,7 +102,6 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         return error is null ? scope : throw new ExpectationException("a stored token is for tables");
     }
 
-    /// <summary>Serializes the token for its row.</summary>
     public byte[] ToJson() =>
         JsonText.Write(json =>
         {

@@ -19,7 +19,6 @@ internal sealed class TokenSweep : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    /// <summary>Starts the background loop.</summary>
     public TokenSweep(NodeServices node) =>
         _running = WhileLeading.RunAsync(
             "expired tokens",

@@ -5,11 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>Creates a token, or replaces the one with the same name.</summary>
-/// <param name="row">The row to store.</param>
 /// <param name="secret">Its secret, if this node generated it; null if the caller did, and sent its hash.</param>
 internal sealed class TokenWrite(string name, TokenRow row, string? secret) : PlainWrite(Encode(name, row))
 {
-    /// <summary>Builds the response from the outcome of the applied transaction.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

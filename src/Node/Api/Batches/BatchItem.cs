@@ -58,10 +58,8 @@ internal sealed class BatchItem : Change
     }
 
     /// <summary>Parses an item from JSON that was already checked to be strict.</summary>
-    /// <param name="json">What was sent.</param>
     /// <param name="path">The item's path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
-    /// <param name="item">The parsed result.</param>
     /// <returns>What is wrong with the item; null if it is valid.</returns>
     public static ValidationError? Read(JsonElement json, string path, int maxValueLength, out BatchItem item)
     {

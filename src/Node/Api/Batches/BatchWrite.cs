@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class BatchWrite
 {
-    /// <summary>The maximum number of items.</summary>
     public const int MaximumItems = 1024;
 
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>

@@ -68,7 +68,6 @@ internal static class ClusterRequests
         }
     }
 
-    /// <summary>The members, as this node knows them.</summary>
     public static MembersBody Members(NodeServices node)
     {
         var status = node.Consensus.Status;
@@ -132,7 +131,6 @@ internal static class ClusterRequests
     /// <summary>The error that the leader can't be changed now, for the given reason.</summary>
     public static Problem NotChanged(string why) => new(ProblemCode.LeaderNotChanged, why);
 
-    /// <summary>The error code for a rejected change of the members.</summary>
     public static ProblemCode CodeOf(MembershipRejection rejection) =>
         rejection switch
         {

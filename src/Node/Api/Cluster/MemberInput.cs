@@ -62,7 +62,6 @@ internal static class MemberInput
         }
     }
 
-    /// <summary>Reads a new member.</summary>
     public static Problem? ReadAddition(Dictionary<string, string> fields, out MemberChange.Add? addition)
     {
         addition = null;
@@ -141,7 +140,6 @@ internal static class MemberInput
         return null;
     }
 
-    /// <summary>Reads what is to change about a member.</summary>
     public static Problem? ReadAlteration(
         string id,
         Dictionary<string, string> fields,

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>How a version of a row relates to the row's other versions.</summary>
 internal enum VersionState
 {
     /// <summary>It is the row's only live version.</summary>
@@ -18,7 +17,6 @@ internal enum VersionState
 /// <param name="Site">The cluster that wrote it; null for one without a name.</param>
 /// <param name="Time">The time of the write, in microseconds since 1970.</param>
 /// <param name="Value">The stored value; null for a delete.</param>
-/// <param name="State">How it relates to the other versions.</param>
 internal sealed record VersionView(string Id, string? Site, long Time, ReadOnlyMemory<byte>? Value, VersionState State)
 {
     /// <summary>

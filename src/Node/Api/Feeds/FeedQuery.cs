@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>A request to follow the change feed: where to start, and which changes to send.</summary>
 /// <param name="From">The first revision; 0 to send all rows first; null for new changes only.</param>
 /// <param name="FromField">The name of the parameter or header that specified it, for errors.</param>
-/// <param name="Filter">Which changes.</param>
 internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filter)
 {
     /// <summary>Whether each change is an event of its own, in Debezium's envelope.</summary>

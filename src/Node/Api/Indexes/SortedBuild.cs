@@ -7,8 +7,6 @@ namespace RaftCluster.Node.Api;
 /// The leader's side of one index's build: it reads all rows, sorts their entries, and hands those out in steps. It
 /// holds no view and no history between steps. A new leader sorts again, and skips what the index has.
 /// </summary>
-/// <param name="node">This node, which leads.</param>
-/// <param name="table">The table of the rows.</param>
 /// <param name="start">The rows before this key have their entries.</param>
 internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemory<byte> start) : IDisposable
 {

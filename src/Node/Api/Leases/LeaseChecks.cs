@@ -5,7 +5,6 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Validates requests about leases and locks, and builds their errors.</summary>
 internal static class LeaseChecks
 {
     public static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
@@ -39,13 +38,11 @@ internal static class LeaseChecks
             : Problem.Malformed("ttl", $"ttl is {Duration.Format(MinTtl)} to {Measures.Format(max)}");
     }
 
-    /// <summary>Checks an owner's name.</summary>
     public static Problem? CheckOwner(string owner) =>
         System.Text.Encoding.UTF8.GetByteCount(owner) is >= 1 and <= LeaseRecord.MaximumOwnerLength
             ? null
             : Problem.Malformed("owner", $"owner has 1 to {LeaseRecord.MaximumOwnerLength} bytes");
 
-    /// <summary>The error for a lease that does not exist.</summary>
     public static Problem Absent(long id, string why = "it ended, or never existed") =>
         new(
             ProblemCode.LeaseAbsent,

@@ -10,7 +10,6 @@ internal readonly record struct ListedLease(long Id, long TtlMs, long RemainingM
 /// <summary>Lists leases with their remaining time, which only the leader tracks.</summary>
 internal static class LeaseListing
 {
-    /// <summary>The maximum number of leases on a page.</summary>
     public const int MaxPageSize = 1000;
 
     /// <summary>The maximum number of ids in one request, so that they fit into its request line.</summary>

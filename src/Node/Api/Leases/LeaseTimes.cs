@@ -35,10 +35,7 @@ internal sealed class LeaseTimes
     /// <summary>
     /// Returns, by lease id, a lower bound of the remaining milliseconds. Leases whose time is unknown are omitted.
     /// </summary>
-    /// <param name="request">The read.</param>
-    /// <param name="ids">The leases.</param>
     /// <param name="revision">A revision by which all of them were created.</param>
-    /// <param name="source">Queries the leader.</param>
     public async ValueTask<Dictionary<long, long>> GetAsync(
         RequestContext request,
         IEnumerable<long> ids,

@@ -306,7 +306,6 @@ internal sealed class LockAcquisition : Write, IDisposable
         return new Result.Abandoned();
     }
 
-    /// <summary>The result for an owner that holds the lock.</summary>
     private Result Held(OperationResult.LockHeld held, TimeSpan ttl, long revision)
     {
         if (!_request.IsStillAuthorized)

@@ -85,7 +85,6 @@ internal abstract class ForwardedProposal
     ) => new(true);
 
     /// <summary>Responds to the request.</summary>
-    /// <param name="responses">The result of each transaction.</param>
     protected abstract ValueTask RespondAsync(RequestContext request, Proposal[] responses);
 
     private bool NeedsWholeRequest(RequestContext request)

@@ -38,8 +38,6 @@ internal static class Forwarding
             : TryAsync(request, body, deadline, tries, isRejectedHere, proposal);
 
     /// <summary>Makes one attempt to have the leader respond.</summary>
-    /// <param name="deadline">How long it may take.</param>
-    /// <param name="tries">The number of earlier attempts.</param>
     /// <param name="isRejectedHere">
     /// Whether this node was the leader when it tried the request, and did not accept it.
     /// </param>

@@ -12,7 +12,6 @@ internal static class LeaderPath
     /// <param name="decide">
     /// Computes the result on a node that believes it leads. It returns null if the node turns out not to.
     /// </param>
-    /// <param name="body">Its body, for the leader.</param>
     /// <param name="isIdempotent">Whether it may be forwarded again when its outcome is unknown.</param>
     public static async ValueTask RunAsync(
         RequestContext request,

@@ -9,11 +9,9 @@ namespace RaftCluster.Node.Api;
 internal static class ProposalPath
 {
     /// <summary>Proposes the transaction, locally or through the leader.</summary>
-    /// <param name="transaction">The transaction, encoded.</param>
     /// <param name="removesMany">
     /// Whether it may remove or scan any number of rows. Only the leader knows whether there is capacity for that.
     /// </param>
-    /// <param name="deadline">How long it may take.</param>
     /// <param name="conclude">
     /// Builds the return value. If its proposal is not null, that says how the write ended. Otherwise its result does:
     /// a rejection, or that the request itself was forwarded. A callback saves the caller an async state machine.

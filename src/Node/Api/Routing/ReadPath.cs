@@ -12,7 +12,6 @@ internal static class ReadPath
     /// <summary>How long a follower waits for its own rows before it forwards the read to the leader.</summary>
     private static readonly TimeSpan _localWaitLimit = TimeSpan.FromSeconds(1);
 
-    /// <summary>Runs a read and responds.</summary>
     public static ValueTask RunAsync(RequestContext request, GatedRead read)
     {
         if (RequestAccess.Check(request, read) is { } forbidden)

@@ -13,7 +13,6 @@ internal static class RequestRouter
     /// <summary>The table, if this node knows it as a table without a leader; otherwise null.</summary>
     public static Table? Leaderless(NodeServices node, string table) => node.Leaderless?.Tables.FindLeaderless(table);
 
-    /// <summary>Finds a table in this node's rows.</summary>
     public static Table? Find(NodeServices node, string table)
     {
         using var rows = node.Store.Read();

@@ -3,7 +3,6 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>On a row's home: the site that has forwarded a client's request, as its header describes it.</summary>
-/// <param name="Site">Its name.</param>
 /// <param name="Hash">
 /// The hash of the client's original request, by which the home recognizes a retry; null if forwarding has not changed
 /// the request.

@@ -5,12 +5,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Writes a row as an item of a list.</summary>
 internal static class ItemWriter
 {
     /// <summary>Writes one row.</summary>
-    /// <param name="form">How its value is formatted.</param>
-    /// <param name="keysOnly">Whether to omit its value.</param>
     public static void Write(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly) =>
         WriteFormatted(json, Format(row, form, keysOnly), form, keysOnly, ttlMs: null, conflicts: 0);
 
@@ -23,8 +20,6 @@ internal static class ItemWriter
     }
 
     /// <summary>Writes a row that <see cref="Format"/> has formatted.</summary>
-    /// <param name="form">How its value is formatted.</param>
-    /// <param name="keysOnly">Whether to omit its value.</param>
     /// <param name="ttlMs">The remaining time to live; null for a row that does not expire.</param>
     /// <param name="conflicts">The number of other concurrent versions.</param>
     public static void WriteFormatted(

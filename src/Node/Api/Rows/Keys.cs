@@ -4,7 +4,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Validates keys, range bounds and prefixes.</summary>
 internal static class Keys
 {
     /// <summary>Checks a key, a bound or a prefix.</summary>

@@ -20,7 +20,6 @@ namespace RaftCluster.Node.Api;
 /// before it.
 /// </remarks>
 /// <param name="Revision">The revision that every page shows.</param>
-/// <param name="Query">The hash of the query.</param>
 /// <param name="Key">The last key of the page.</param>
 /// <param name="Timeline">
 /// The random id of the leader's term that made the revision, which reveals if the revision was lost in a rollback and
@@ -127,7 +126,6 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         return Hash128.Read(hash);
     }
 
-    /// <summary>Encodes the token as the text that clients get.</summary>
     public override string ToString()
     {
         var isLong = IsShortened || Key.Length > FieldLimits.MaximumKeyLength;

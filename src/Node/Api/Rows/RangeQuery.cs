@@ -7,10 +7,8 @@ namespace RaftCluster.Node.Api;
 /// <summary>A request for a range of rows: which rows it selects, and how they are returned.</summary>
 internal sealed record RangeQuery
 {
-    /// <summary>The table to read.</summary>
     public string Table { get; init; } = TableNames.KeyValue;
 
-    /// <summary>The filters that the rows must match.</summary>
     public ImmutableArray<Where> Filters { get; init; } = [];
 
     /// <summary>The index whose order the rows have; null for the order of their keys.</summary>
@@ -25,13 +23,10 @@ internal sealed record RangeQuery
     /// <summary>Where the page before this one ended; null for the first page.</summary>
     public PageToken? After { get; init; }
 
-    /// <summary>Whether to omit the values.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>Whether to return only the number of rows.</summary>
     public bool CountOnly { get; init; }
 
-    /// <summary>Whether to list from the last key to the first.</summary>
     public bool Descending { get; init; }
 
     /// <summary>The requested revision; null for the newest.</summary>

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// bulk, by an entry of the kind <see cref="Clearing"/>, which blocks no other write and needs no disk space. While the
 /// cluster has members of an older version, many rows are also removed one by one.
 /// </summary>
-/// <param name="range">The keys.</param>
 internal abstract class RangeRemoval(string table, KeyRange range) : Write
 {
     /// <summary>Up to this many rows are removed one by one, which is quick and takes little disk space.</summary>
@@ -18,10 +17,8 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
 
     private bool _usesOlderFormat;
 
-    /// <summary>The table's name.</summary>
     protected string TableName => table;
 
-    /// <summary>The keys.</summary>
     protected KeyRange Range => range;
 
     public sealed override bool RemovesMany => true;

@@ -52,7 +52,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>How many rows were read; null for a plain list, which reads what it returns.</summary>
     public long? Scanned => _filter is null && _index is null ? null : _scanned;
 
-    /// <summary>How the rows are formatted.</summary>
     public RowForm Form => _form;
 
     /// <summary>
@@ -97,7 +96,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>Forgets the rows that <see cref="FindEndOfPageAsync"/> has read, which are read again.</summary>
     public void ResetScanned() => _scanned = 0;
 
-    /// <summary>The token of the page that follows a key.</summary>
     public string TokenAfter(ReadOnlyMemory<byte> key) =>
         new PageToken(_position.Revision, _query.Hash, key, _position.Timeline).ToString();
 
@@ -353,11 +351,9 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     }
 
     /// <summary>The progress of the response.</summary>
-    /// <param name="Range">The keys that remain to be read.</param>
     /// <param name="Left">How many more rows may be written.</param>
     /// <param name="LastKey">The key of the last row that was written, after which the next page starts.</param>
     /// <param name="HasMore">Whether the limit ended the response, and another page follows.</param>
-    /// <param name="IsEnd">Whether the response is complete.</param>
     public readonly record struct Slice(
         KeyRange Range,
         long Left,

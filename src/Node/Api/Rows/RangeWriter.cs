@@ -10,10 +10,7 @@ namespace RaftCluster.Node.Api;
 /// Writes rows into a response, as one JSON object with a list, or as one object per line. A long response is sent in
 /// parts (slices), and memory is reserved for the slice that is being written.
 /// </summary>
-/// <param name="output">The response's body.</param>
 /// <param name="asLines">Whether to write one object per line.</param>
-/// <param name="keysOnly">Whether to omit the values.</param>
-/// <param name="form">How the table's values are formatted.</param>
 /// <param name="budget">Reserves the memory for the current slice.</param>
 internal sealed class RangeWriter(
     IBufferWriter<byte> output,
@@ -50,7 +47,6 @@ internal sealed class RangeWriter(
     /// </summary>
     public IEnumerable<long>? Leases => _pending?.Select(static row => row.Lease).Where(static lease => lease > 0);
 
-    /// <summary>Begins the response.</summary>
     public void Begin(long revision)
     {
         if (!asLines)

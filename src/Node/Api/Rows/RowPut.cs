@@ -55,7 +55,6 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
     protected override bool MayHaveCaused(Outcome first) =>
         first is not Outcome.Transacted { Results: [OperationResult.Merged] };
 
-    /// <summary>Turns the transaction's outcome into the response.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         switch (outcome)

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// A put or a delete of one row of <c>kv</c>. Its transaction does not depend on the current rows, so it is encoded in
 /// advance.
 /// </summary>
-/// <param name="transaction">The transaction, encoded.</param>
 internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
 {
     public byte[] Key => key;
@@ -24,7 +23,6 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
         request.Node.WriteMemoryLimits.TransactionIfForwardable(request, transaction);
 
-    /// <summary>Builds the response from the outcome of the applied transaction.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

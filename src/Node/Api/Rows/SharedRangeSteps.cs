@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Api;
 /// Removes a large range of a table that several clusters (sites) share, in steps of one revision each. Every deleted
 /// row leaves a tombstone that is replicated, so one revision for all of them would hold up the writes of every site.
 /// </summary>
-/// <param name="range">The keys.</param>
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {
     /// <summary>A range up to this size is removed in one revision.</summary>

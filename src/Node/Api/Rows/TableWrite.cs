@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>A write of one row that is validated against its table's definition before it is proposed.</summary>
 internal abstract class TableWrite(string table) : Write
 {
-    /// <summary>The table's name.</summary>
     protected string TableName => table;
 
     /// <summary>
@@ -55,7 +54,6 @@ internal abstract class TableWrite(string table) : Write
     }
 
     /// <summary>Decides what to propose.</summary>
-    /// <param name="found">The table, as this node has it.</param>
     /// <param name="moment">The time that default values are computed from.</param>
     protected abstract Plan Prepare(RequestContext request, Table found, DefaultsContext moment);
 

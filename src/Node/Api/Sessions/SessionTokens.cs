@@ -55,7 +55,6 @@ internal sealed class SessionTokens(NodeServices node)
 
     /// <summary>Reads a client's token.</summary>
     /// <param name="field">The header or parameter that has it, for the error.</param>
-    /// <param name="text">The token.</param>
     /// <param name="own">What the session has seen in this cluster; the default for nothing, or with an error.</param>
     /// <param name="others">
     /// What it has seen at other sites; null for nothing. With an error it has at most the token to send back.

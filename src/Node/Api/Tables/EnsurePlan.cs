@@ -45,7 +45,6 @@ internal sealed class EnsurePlan
                 select $"the table also has the required column {name}, and rejects a put without it"
             );
 
-    /// <summary>The error for an index that can't be built.</summary>
     public static Problem Unbuildable(string index, string reason, IEnumerable<string> keys) =>
         Conflict(
             index,

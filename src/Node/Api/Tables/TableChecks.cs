@@ -10,25 +10,21 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class TableChecks
 {
-    /// <summary>Checks that a table's name is valid.</summary>
     public static Problem? Check(string field, string table) =>
         (SystemTables.IsSystem(table) && Encoding.UTF8.GetByteCount(table) <= FieldLimits.MaximumTableLength)
         || TableNames.IsValid(table)
             ? null
             : Problem.Malformed(field, $"{field} is not a valid table name: {TableNames.Form}");
 
-    /// <summary>Checks that callers may write to a table.</summary>
     public static Problem? CheckWritable(string field, string table) =>
         SystemTables.IsSystem(table)
             ? Problem.Malformed(field, $"{table} is the cluster's own table: it can be read, not written")
             : null;
 
-    /// <summary>The error for a table that does not exist.</summary>
     public static Problem Absent(string table, string? field = null) =>
         new(ProblemCode.TableAbsent, $"there is no table '{table}'", field);
 
     /// <summary>The error for a transaction, a batch or a lock that names a table without a leader.</summary>
-    /// <param name="table">Its name.</param>
     /// <param name="field">Where the request names it.</param>
     public static Problem NeedsLeader(string table, string field) =>
         Problem.Malformed(

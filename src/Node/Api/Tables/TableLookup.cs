@@ -4,7 +4,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads a table's definition.</summary>
 internal sealed class TableLookup(string table) : Lookup
 {
     public override Problem? Authorize(RequestContext request, Caller caller) =>

@@ -26,7 +26,6 @@ namespace RaftCluster.Node.Api;
 /// the new one. <see cref="DecideAsync"/> settles the placement first, because it may have to wait.
 /// <see cref="Prepare"/> then builds the transaction, and <see cref="Conclude"/> the response.
 /// </remarks>
-/// <param name="specified">The definition as the caller sent it.</param>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
 internal partial class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
 {

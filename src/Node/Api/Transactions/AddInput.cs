@@ -19,7 +19,6 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
 
     public override LeaseChoice Lease => new(Id: 0, parsed.TtlMs);
 
-    /// <summary>Parses the operation's members.</summary>
     public static AddInput Read(ObjectReader reader, OperationHead head)
     {
         var key = reader.RequiredKey(head.Table);

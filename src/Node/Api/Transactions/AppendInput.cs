@@ -9,7 +9,6 @@ internal sealed class AppendInput(OperationHead head, Operation.Append parsed) :
 {
     public override Operation Parsed => parsed;
 
-    /// <summary>Parses the operation's members.</summary>
     public static AppendInput Read(ObjectReader reader, OperationHead head)
     {
         if (TableNames.HasObjects(head.Table))

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// Converts a parsed condition or operation into the form that is proposed, once its table's definition is known.
 /// </summary>
-/// <param name="table">The table with its current definition.</param>
 /// <param name="moment">The time that default values are computed from.</param>
 /// <param name="bound">The form that is proposed.</param>
 /// <returns>The error; null if it is valid for this table.</returns>
@@ -14,7 +13,6 @@ internal delegate ValidationError? Binding<T>(Table table, DefaultsContext momen
 /// <summary>Bindings that need no table.</summary>
 internal static class Binding
 {
-    /// <summary>A binding that always returns the same value.</summary>
     public static Binding<T> Always<T>(T value) =>
         (Table _, DefaultsContext _, out T bound) =>
         {

@@ -9,7 +9,6 @@ internal sealed class DeleteInput(OperationHead head, Operation.Delete parsed) :
 {
     public override Operation Parsed => parsed;
 
-    /// <summary>Parses the operation's members.</summary>
     public static DeleteInput Read(ObjectReader reader, OperationHead head) =>
         new(head, new Operation.Delete(head.Table, reader.RequiredKey(head.Table)));
 

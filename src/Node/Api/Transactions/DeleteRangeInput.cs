@@ -9,7 +9,6 @@ internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange
 {
     public override Operation Parsed => parsed;
 
-    /// <summary>Parses the operation's members.</summary>
     public static DeleteRangeInput Read(ObjectReader reader, OperationHead head)
     {
         var range = reader.Range(head.Table);

@@ -9,7 +9,6 @@ internal sealed class GetInput(OperationHead head, Operation.Get parsed) : Opera
 {
     public override Operation Parsed => parsed;
 
-    /// <summary>Parses the operation's members.</summary>
     public static GetInput Read(ObjectReader reader, OperationHead head) =>
         new(head, new Operation.Get(head.Table, reader.RequiredKey(head.Table)));
 

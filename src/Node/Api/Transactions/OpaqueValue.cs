@@ -39,7 +39,6 @@ internal static class OpaqueValue
         return value;
     }
 
-    /// <summary>The error for a value that exceeds the node's limit.</summary>
     public static ValidationError TooLong(int maxLength) =>
         new(
             "value",

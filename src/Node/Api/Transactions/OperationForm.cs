@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>A kind of operation that a transaction may contain, with its parser.</summary>
 /// <param name="Name">Its <c>op</c>.</param>
-/// <param name="Effect">What it does to rows.</param>
 /// <param name="Read">Parses the members that are specific to it.</param>
 internal sealed record OperationForm(
     string Name,
@@ -56,7 +55,6 @@ internal sealed record OperationForm(
     }
 }
 
-/// <summary>What an operation does to rows.</summary>
 internal enum OperationEffect
 {
     /// <summary>It changes nothing, so it need not go through the log.</summary>

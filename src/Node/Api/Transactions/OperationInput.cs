@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal abstract class OperationInput(OperationHead head)
 {
-    /// <summary>The members that every operation has.</summary>
     public OperationHead Head => head;
 
     /// <inheritdoc cref="OperationHead.Path"/>
@@ -19,7 +18,6 @@ internal abstract class OperationInput(OperationHead head)
     /// <inheritdoc cref="OperationHead.Table"/>
     public string Table => head.Table;
 
-    /// <summary>Whether it only reads.</summary>
     public bool IsRead => head.Form.Effect == OperationEffect.Reads;
 
     /// <summary>
@@ -35,7 +33,6 @@ internal abstract class OperationInput(OperationHead head)
     public virtual LeaseChoice Lease => default;
 
     /// <summary>Parses an operation from the unread members of an object.</summary>
-    /// <param name="reader">The object.</param>
     /// <param name="path">Its path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="operation">The operation; meaningless after an error.</param>
@@ -76,7 +73,6 @@ internal abstract class OperationInput(OperationHead head)
     }
 
     /// <summary>Writes the JSON members that describe its result.</summary>
-    /// <param name="revision">The revision of its transaction.</param>
     /// <param name="rows">Writes the rows that it read.</param>
     public abstract void WriteResult(Utf8JsonWriter json, OperationResult result, long revision, RowOutput rows);
 
@@ -88,7 +84,6 @@ internal abstract class OperationInput(OperationHead head)
 }
 
 /// <summary>The members that every operation has, and the node's limit on values.</summary>
-/// <param name="Form">Which operation it is.</param>
 /// <param name="Path">Its path in the request body, for errors.</param>
 /// <param name="MaxValueLength">The maximum length of a value, in bytes.</param>
 internal readonly record struct OperationHead(OperationForm Form, string Path, string Table, int MaxValueLength);

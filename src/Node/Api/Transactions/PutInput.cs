@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Api;
 /// The operation that writes a row: <c>{"op":"put","key":"a","value":"…"}</c>. Without a key, the cluster generates
 /// one.
 /// </summary>
-/// <param name="head">The members that every operation has.</param>
 /// <param name="parsed">The put as parsed. Its value is still empty if <paramref name="row"/> is given.</param>
 /// <param name="row">
 /// The row's JSON, which <see cref="Bind"/> validates and encodes; null in the table kv, whose values are bytes.
@@ -22,7 +21,6 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
 
     public override LeaseChoice Lease => parsed.Lease;
 
-    /// <summary>Parses the operation's members.</summary>
     public static PutInput Read(ObjectReader reader, OperationHead head)
     {
         var lease = ReadLease(reader);

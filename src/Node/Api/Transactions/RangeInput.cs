@@ -9,7 +9,6 @@ internal sealed class RangeInput(OperationHead head, Operation.Range parsed) : O
 {
     public override Operation Parsed => parsed;
 
-    /// <summary>Parses the operation's members.</summary>
     public static RangeInput Read(ObjectReader reader, OperationHead head)
     {
         var range = reader.Range(head.Table);

@@ -8,13 +8,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>Writes rows of a table as the next JSON values.</summary>
 internal delegate void RowOutput(Utf8JsonWriter json, string table, ReadOnlySpan<Row> rows, bool keysOnly);
 
-/// <summary>Writes the result of a transaction as JSON.</summary>
 internal static class ResultWriter
 {
     /// <summary>Returns the complete response.</summary>
-    /// <param name="transacted">The transaction's outcome.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
-    /// <param name="rows">Writes the rows that were read.</param>
     public static byte[] ToJson(
         Outcome.Transacted transacted,
         ImmutableArray<OperationInput> operations,
@@ -28,9 +25,7 @@ internal static class ResultWriter
         });
 
     /// <summary>Writes the members of the response.</summary>
-    /// <param name="transacted">The transaction's outcome.</param>
     /// <param name="operations">The operations of the branch that was taken.</param>
-    /// <param name="rows">Writes the rows that were read.</param>
     public static void WriteAll(
         Utf8JsonWriter json,
         Outcome.Transacted transacted,

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Api;
 internal static class RowMembers
 {
     /// <summary>Reads a key, a prefix or a bound of a range.</summary>
-    /// <param name="reader">The object.</param>
     /// <param name="name">
     /// The member. For <c>kv</c>, the same name with the suffix 64 may give the bytes as base64.
     /// </param>
@@ -42,7 +41,6 @@ internal static class RowMembers
         return key;
     }
 
-    /// <summary>Reads the required member <c>key</c>.</summary>
     public static byte[] RequiredKey(this ObjectReader reader, string table)
     {
         var key = reader.Key("key", table);

@@ -26,9 +26,7 @@ internal sealed record TransactionInput(
         Read(new ObjectReader(json), maxValueLength, out transaction);
 
     /// <summary>Parses a transaction from the unread members of an object.</summary>
-    /// <param name="reader">The object.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
-    /// <param name="transaction">The parsed result.</param>
     /// <param name="path">Its path in the request body; empty when it is the whole body.</param>
     public static ValidationError? Read(
         ObjectReader reader,
@@ -64,7 +62,6 @@ internal sealed record TransactionInput(
 
     private string PathOf(string member) => JsonPaths.Join(Path, member);
 
-    /// <summary>Whether neither branch changes anything.</summary>
     public bool OnlyReads => Then.All(operation => operation.IsRead) && Else.All(operation => operation.IsRead);
 
     /// <summary>How many operations it runs at most.</summary>

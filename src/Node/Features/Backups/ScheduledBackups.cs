@@ -40,7 +40,6 @@ internal static class ScheduledBackups
         }
     }
 
-    /// <summary>The schedule that the options describe.</summary>
     public static BackupSchedule ScheduleOf(NodeOptions options, string dataFolder) =>
         new(options.BackupEvery, options.BackupKeep, options.BackupIncrements)
         {

@@ -15,7 +15,6 @@ internal sealed class AllowedOrigins
     public static AllowedOrigins? Of(NodeOptions options) =>
         options.AllowedOrigins.IsEmpty ? null : new(options.AllowedOrigins);
 
-    /// <summary>Whether <see cref="Admit"/> found that a request comes from an allowed origin.</summary>
     public static bool HasAdmitted(HttpRequest request) =>
         request.Headers.Origin.Count > 0 && request.HttpContext.Features.Get<AllowedOrigins>() is not null;
 

@@ -138,7 +138,6 @@ internal sealed class BrowserGuard(
             ? null
             : new(ProblemCode.ForeignOrigin, "the page's origin is not among the node's --allow-origin", "Origin");
 
-    /// <summary>The name of the option that allows more hosts.</summary>
     public const string OptionName = "http-hosts";
 
     /// <summary>
@@ -172,7 +171,6 @@ internal sealed class BrowserGuard(
             || allowedHosts.Contains(page.IdnHost, StringComparer.OrdinalIgnoreCase)
         );
 
-    /// <summary>Removes the scheme's default port from a host.</summary>
     private static string WithoutDefaultPort(string host, Uri page) =>
         page.IsDefaultPort && host.EndsWith($":{page.Port}", StringComparison.Ordinal)
             ? host[..host.LastIndexOf(':')]

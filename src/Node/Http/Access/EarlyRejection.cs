@@ -16,11 +16,9 @@ namespace RaftCluster.Node.Http.Access;
 /// </summary>
 internal static class EarlyRejection
 {
-    /// <summary>Checks a request for a table's definition.</summary>
     public static Problem? CheckTable(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is not null ? null : RequestAccess.CheckTable(caller, table);
 
-    /// <summary>Checks a request for one row.</summary>
     public static Problem? CheckRow(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is null && Routes.ReadKey(call, out var key) is null
             ? RequestAccess.CheckRow(call, caller, table, key, LeaseNamed(call))
@@ -69,7 +67,6 @@ internal static class EarlyRejection
             : RequestAccess.CheckLock(caller, name, guards.Select(prefix => new Guard(table, prefix)));
     }
 
-    /// <summary>Checks a list of locks.</summary>
     public static Problem? CheckLocks(Call call, Caller caller) =>
         QueryParameters.Read(call.Target.Query, out var query) is not null
             ? null

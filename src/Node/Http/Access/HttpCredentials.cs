@@ -3,7 +3,6 @@ using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary>Finds the credentials in a request and its connection.</summary>
 internal static class HttpCredentials
 {
     /// <summary>The credentials of a request. A token takes precedence over a client certificate.</summary>

@@ -12,11 +12,9 @@ internal static class LimitSpec
 {
     private static readonly Schema _value = Int.Between(1, CallerLimits.MaxValue);
 
-    /// <summary>The member <c>limits</c>.</summary>
     public static Schema Limits { get; } =
         Named("Limits", LimitsOf(_value).Described("What a caller may use of each node. Absent means no limit."));
 
-    /// <summary>The member <c>without</c>.</summary>
     public static Schema Without { get; } =
         ArrayOf(Words(Capabilities.Names)).Described("Parts of the API that are taken away from the caller.");
 

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Http.Access;
 /// </summary>
 internal static class ReadCallers
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         if (call.Query.RejectUnknown() is { } problem)

@@ -8,10 +8,8 @@ namespace RaftCluster.Node.Http.Access;
 /// </summary>
 internal static class ReadTokens
 {
-    /// <summary>Lists all tokens.</summary>
     public static ValueTask RespondAsync(Call call) => RespondAsync(call, name: null, problem: null);
 
-    /// <summary>Returns one token.</summary>
     public static ValueTask RespondWithOneAsync(Call call)
     {
         var problem = TokenPath.Read(call, out var name);

@@ -14,7 +14,6 @@ internal static class TokenPatch
 
     private static readonly string[] _types = ["application/merge-patch+json", .. JsonRequest.Types];
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         var problem =

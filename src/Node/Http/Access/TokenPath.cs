@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Http.Access;
 /// <summary>Parses the path and checks the options of requests about tokens.</summary>
 internal static class TokenPath
 {
-    /// <summary>The prefix of their paths.</summary>
     public const string Root = "/v1/tokens/";
 
     /// <summary>Reads a token's name from the path.</summary>
@@ -43,7 +42,6 @@ internal static class TokenPath
 /// <summary><c>DELETE /v1/tokens/{name}</c>: revokes a token.</summary>
 internal static class TokenDelete
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call) =>
         (TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? TokenPath.RejectOptions(call.Options))
             is { } problem

@@ -13,7 +13,6 @@ internal static class TokenPut
     private const int MaxBodyLength = 64 << 10;
     public const int MaxScopes = 64;
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         var problem =
@@ -87,7 +86,6 @@ internal static class TokenPut
             reader.Fail("limits", TokenChange.NotForSites);
         }
 
-        // Reject unknown members.
         reader.End();
         if (reader.Fault is not null)
         {

@@ -10,7 +10,6 @@ internal static class WhoAmI
     /// <summary>The caller of a node that requires no tokens.</summary>
     private static readonly Caller _anyone = new("", Right.Admin, []);
 
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         if (call.Query.RejectUnknown() is { } problem)

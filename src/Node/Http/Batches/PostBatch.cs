@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Http.Batches;
 /// </summary>
 internal static class PostBatch
 {
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         var problem = call.Query.RejectUnknown() ?? RejectHeaders(call.Options);

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal static class ClusterSurvey
 {
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if ((call.Query.TakeFlag("reports", out var withReports) ?? call.Query.RejectUnknown("reports")) is { } problem)

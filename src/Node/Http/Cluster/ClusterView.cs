@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /v1/cluster</c>: how this node sees the cluster.</summary>
 internal static class ClusterView
 {
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if (call.Query.RejectUnknown() is { } problem)

@@ -12,7 +12,6 @@ internal static class LeadershipRequest
     private const int MaxBodyLength = 4096;
 
     /// <summary>Reads and parses the body.</summary>
-    /// <param name="name">The name of the JSON member.</param>
     /// <returns>The error, or else the id (null if none is given) and the raw body for forwarding.</returns>
     public static async ValueTask<(Problem? Problem, string? Node, byte[] Body)> ReadAsync(Call call, string name)
     {

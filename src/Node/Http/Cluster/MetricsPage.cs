@@ -7,7 +7,6 @@ internal static class MetricsPage
 {
     private const string OpenMetrics = "application/openmetrics-text";
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if (call.Query.RejectUnknown() is { } problem)

@@ -12,10 +12,8 @@ namespace RaftCluster.Node.Http.Conflicts;
 /// </summary>
 internal static class ConflictList
 {
-    /// <summary>The maximum number of rows in a page.</summary>
     public const int MaxRows = 1000;
 
-    /// <summary>Serves the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var name = call.Query.Take("table") ?? "";

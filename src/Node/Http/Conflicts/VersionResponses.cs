@@ -4,7 +4,6 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http.Conflicts;
 
-/// <summary>Writes the versions of a row as JSON, for responses about conflicts.</summary>
 internal static class VersionResponses
 {
     /// <summary>About how many bytes of JSON a version has besides its value.</summary>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Http.Feeds;
 /// instead. It reads the feed slice by slice, and after each slice it ends the batch, waits for an event, or reads on.
 /// </summary>
 /// <param name="feed">Reads the events. Its <c>Next</c> is the next revision, or 0 during the initial rows.</param>
-/// <param name="writer">Writes the response's body.</param>
 /// <param name="fromField">The parameter or header that named the first revision, for an error's message.</param>
 internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string fromField)
 {

@@ -13,7 +13,6 @@ internal enum FeedForm
     Batch,
 }
 
-/// <summary>The media types of the forms.</summary>
 internal static class FeedForms
 {
     private static readonly (string Type, FeedForm Form)[] _types =
@@ -41,6 +40,5 @@ internal static class FeedForms
     public static bool AsksForSessions(string accept, FeedForm form) =>
         form != FeedForm.Batch && accept.Contains("session=true", StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>The media type of a form.</summary>
     public static string TypeOf(FeedForm form) => Array.Find(_types, known => known.Form == form).Type;
 }

@@ -24,9 +24,7 @@ internal static class FeedParameters
     ];
 
     /// <summary>Parses the query, and the position at which a reconnecting reader continues.</summary>
-    /// <param name="query">The parameters.</param>
     /// <param name="history">The cluster's history, to which <c>Last-Event-ID</c> must belong.</param>
-    /// <param name="feed">The parsed query.</param>
     /// <returns>The error; null if the request is valid.</returns>
     public static Problem? Read(
         in QueryParameters query,

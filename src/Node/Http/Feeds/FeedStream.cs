@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Http.Feeds;
 /// Reads the events. Its <c>Next</c> is the next revision to send. That is 0 while the current rows are being sent,
 /// with which a feed starts if the reader asks for <c>from=0</c>.
 /// </param>
-/// <param name="writer">Writes the response's body.</param>
 internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 {
     private const string SlowDetail = "this reader does not keep up: resume where it ended";

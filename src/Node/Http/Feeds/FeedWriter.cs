@@ -42,7 +42,6 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     /// <summary>Whether the last <see cref="TryReserve"/> failed.</summary>
     public bool LacksMemory => budget.LacksMemory;
 
-    /// <summary>How many events were written.</summary>
     public long Events { get; private set; }
 
     /// <summary>Whether notices are omitted, for readers that pass every line on to a topic or a table.</summary>
@@ -173,7 +172,6 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
             )
         );
 
-    /// <summary>Writes an error notice.</summary>
     public void Error(Call call, Problem problem, long revision)
     {
         var data = new ArrayBufferWriter<byte>(512);
@@ -195,7 +193,6 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         this.Write(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"],\"next\":{next}}}")));
     }
 
-    /// <summary>Flushes what was written.</summary>
     public ValueTask<FlushResult> FlushAsync()
     {
         ReleaseMemory();

@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Http.Feeds;
 /// </remarks>
 internal static class ReadChanges
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem = FeedParameters.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);

@@ -40,7 +40,6 @@ internal sealed partial class Forwarder : IDisposable
     private readonly TimeSpan _socketPingInterval;
     private readonly HttpMessageInvoker _http;
 
-    // The id of this node.
     private readonly string _node;
     private readonly NodeSecurity _security;
     private readonly TimeProvider _time;
@@ -48,7 +47,6 @@ internal sealed partial class Forwarder : IDisposable
     // Ends the background tasks that probe other members.
     private readonly CancellationTokenSource _stopping = new();
 
-    /// <param name="members">Returns the current members.</param>
     public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> members)
     {
         _node = options.Node;
@@ -188,7 +186,6 @@ internal sealed partial class Forwarder : IDisposable
     private static HttpRequestMessage CreateRequest(HttpMethod method, Uri url) =>
         new(method, url) { Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact };
 
-    /// <summary>The URL of a path and query at a member.</summary>
     private Uri UrlOf(Member member, string target) =>
         new(Addresses.Format(_security.AddressOf(member.Url)) + target, _verbatim);
 

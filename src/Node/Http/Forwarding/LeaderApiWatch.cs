@@ -36,7 +36,6 @@ internal sealed partial class LeaderApiWatch(
         }
     }
 
-    /// <summary>Probes the leader once.</summary>
     public async Task ProbeAsync(CancellationToken stop)
     {
         if (leader() is not { } other || await probe(other, stop) is not { } cause)

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Http.Leases;
 /// </summary>
 internal static class EndLease
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem =

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Http.Leases;
 /// <summary><c>POST /v1/leases</c> <c>{"ttl":"10s","owner":"…"}</c>: creates a lease.</summary>
 internal static class GrantLease
 {
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if ((call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options)) is { } error)

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Http.Leases;
 /// <summary>Parses the path and checks the options of requests about leases.</summary>
 internal static class LeasePath
 {
-    /// <summary>The prefix of their paths.</summary>
     public const string Root = "/v1/leases/";
 
     /// <summary>Reads the lease's id from the path.</summary>

@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Http.Leases;
 /// </summary>
 internal static class ReadLease
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem =

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Http.Leases;
 /// <summary><c>GET /v1/leases</c> and <c>HEAD</c>: all leases page by page, or some by their ids.</summary>
 internal static class ReadLeases
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var ids = call.Query.Take("ids");
@@ -76,8 +75,6 @@ internal static class ReadLeases
     /// Returns the remaining milliseconds of the leases of a response's rows, by lease id. Only the leader knows them,
     /// so a follower queries it. Leases whose time is unknown are omitted.
     /// </summary>
-    /// <param name="call">The read.</param>
-    /// <param name="ids">The leases.</param>
     /// <param name="revision">A revision by which all of them were created.</param>
     public static ValueTask<Dictionary<long, long>> TimesAsync(Call call, IEnumerable<long> ids, long revision) =>
         call.Api.LeaseTimes.GetAsync(

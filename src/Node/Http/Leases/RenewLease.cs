@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Http.Leases;
 /// </summary>
 internal static class RenewLease
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem =

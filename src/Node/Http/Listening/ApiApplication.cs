@@ -14,7 +14,6 @@ internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 /// The adapter that passes each of Kestrel's requests to the handler. The successive requests of a connection reuse one
 /// context.
 /// </summary>
-/// <param name="handler">Handles one request.</param>
 internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<ServedContext>
 {
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
@@ -36,14 +35,12 @@ internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<
 }
 
 /// <summary>The context that a connection's successive requests reuse.</summary>
-/// <param name="features">The server's features of the first request.</param>
 internal sealed class ServedContext(IFeatureCollection features)
 {
     // Counts the connection's requests and their memory. Null if the connection is not tracked.
     private readonly TrackedConnection? _connection = features.Get<TrackedConnection>();
     private readonly IHttp2StreamIdFeature? _stream = features.Get<IHttp2StreamIdFeature>();
 
-    /// <summary>The current request.</summary>
     public DefaultHttpContext Http { get; } = new(features);
 
     /// <summary>
@@ -52,7 +49,6 @@ internal sealed class ServedContext(IFeatureCollection features)
     /// </summary>
     public bool LacksSlot => _connection is { LacksRequestMemory: true } or { LacksOwner: true };
 
-    /// <summary>Starts a request.</summary>
     public void Begin(IFeatureCollection request)
     {
         Http.Initialize(request);

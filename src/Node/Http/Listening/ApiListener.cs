@@ -17,10 +17,6 @@ internal sealed class ApiListener : IDisposable
     private ApiListener(KestrelServer server) => _server = server;
 
     /// <summary>Starts listening for HTTP/1.1 and HTTP/2 on one port.</summary>
-    /// <param name="address">The address to listen on.</param>
-    /// <param name="handler">Handles one request.</param>
-    /// <param name="logging">Where the server logs.</param>
-    /// <param name="slots">The limit on connections.</param>
     /// <param name="protection">The TLS settings; null for plaintext only.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     public static async Task<ApiListener> StartAsync(

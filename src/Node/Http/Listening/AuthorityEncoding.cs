@@ -13,7 +13,6 @@ internal sealed partial class AuthorityEncoding : Encoding
     /// <summary>A name that never resolves (RFC 6761), so that no guard takes it for one of the node's own.</summary>
     private const string Placeholder = "authority.invalid";
 
-    /// <summary>The only instance.</summary>
     public static AuthorityEncoding Instance { get; } = new();
 
     public override int GetCharCount(byte[] bytes, int index, int count) => Decode(bytes, index, count).Length;

@@ -2,5 +2,4 @@ using System.IO.Pipelines;
 
 namespace RaftCluster.Node.Http.Listening;
 
-/// <summary>The two directions of a connection.</summary>
 internal sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;

@@ -31,7 +31,6 @@ internal readonly record struct Http2FrameHeader(int PayloadLength, Http2FrameKi
     /// <summary>The length of a header, in bytes.</summary>
     public const int Length = 9;
 
-    /// <summary>The position of the kind in a header.</summary>
     public const int KindOffset = 3;
 
     private const int FlagsOffset = 4;

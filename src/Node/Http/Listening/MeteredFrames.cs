@@ -15,10 +15,8 @@ namespace RaftCluster.Node.Http.Listening;
 /// A read may end anywhere within a frame, so this class tracks the frame boundaries.
 /// </para>
 /// </summary>
-/// <param name="input">What the client sends.</param>
 /// <param name="unread">Counts the bytes by request.</param>
 /// <param name="refund">Returns the bytes of late frames to the client's flow control window.</param>
-/// <param name="time">The node's clock.</param>
 internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, WindowRefund refund, TimeProvider time)
     : MeteredInput(input)
 {

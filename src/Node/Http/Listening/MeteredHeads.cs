@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Http.Listening;
 /// request line or long headers, until their request ends. If the budget is used up, the connection is closed, because
 /// there is no request to reject yet.
 /// </summary>
-/// <param name="input">What the client sends.</param>
 internal sealed class MeteredHeads(PipeReader input, TrackedConnection connection) : MeteredInput(input)
 {
     /// <summary>

@@ -11,16 +11,13 @@ namespace RaftCluster.Node.Http.Listening;
 /// Passes a client's bytes to the server, and charges a memory budget for those that the server buffers before a
 /// request reads them. The server itself limits them only per connection, not in total.
 /// </summary>
-/// <param name="input">What the client sends.</param>
 internal abstract class MeteredInput(PipeReader input) : PipeReader
 {
     // What the last read returned. AdvanceTo needs it to tell the consumed bytes from the remaining ones.
     private ReadOnlySequence<byte> _buffer;
 
     /// <summary>The connection middleware that installs the meter.</summary>
-    /// <param name="next">The server.</param>
     /// <param name="isHttp2">Whether a connection without TLS speaks HTTP/2.</param>
-    /// <param name="time">The node's clock.</param>
     public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2, TimeProvider time) =>
         connection =>
         {

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Http.Listening;
 /// Adds <c>Content-Length: 0</c> to a PUT or POST of HTTP/1.0 that has no length, which Kestrel would reject. By
 /// default, nginx forwards a request without a body in that form. Such a request is the only one of its connection.
 /// </summary>
-/// <param name="input">What the client sends.</param>
 internal sealed class MissingLengthReader(PipeReader input) : PipeReader
 {
     /// <summary>A longer head passes unchanged, because no budget counts it yet.</summary>

@@ -9,8 +9,6 @@ namespace RaftCluster.Node.Http.Listening;
 /// A Kestrel transport that lets several protocols share a port. On the shared addresses it passes each connection to
 /// the endpoint of its protocol; on all others it listens as usual.
 /// </summary>
-/// <param name="sockets">The underlying socket transport.</param>
-/// <param name="shared">The addresses to share.</param>
 /// <param name="separateProtocols">The protocols that have their own endpoint (<see cref="ProtocolEndPoint"/>).</param>
 internal sealed class SharedPortTransport(
     BoundedTransport sockets,

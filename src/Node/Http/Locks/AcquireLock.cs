@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Http.Locks;
 /// </summary>
 internal static class AcquireLock
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call) =>
         LockRequest.Read(call, out var acquire, out var wait) is { } problem
             ? call.RejectAsync(problem)

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Http.Locks;
 /// <summary>Parses the path of requests about a lock.</summary>
 internal static class LockPath
 {
-    /// <summary>The prefix of their paths.</summary>
     public const string Root = "/v1/locks/";
 
     /// <summary>Reads the lock's name: the percent-decoded tail of the path.</summary>

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Http.Locks;
 /// </summary>
 internal static class ReadLock
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem =

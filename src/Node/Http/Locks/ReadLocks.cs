@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Http.Locks;
 /// </summary>
 internal static class ReadLocks
 {
-    /// <summary>The parameters that it knows.</summary>
     private static readonly string[] _parameters = ["prefix", "start", "limit"];
 
     public const int MaxPageSize = 1000;

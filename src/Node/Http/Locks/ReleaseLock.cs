@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Http.Locks;
 /// </summary>
 internal static class ReleaseLock
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem = Read(call, out var release) ?? LeasePath.RejectOptions(call.Options);

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <param name="Content">Its schemas, by media type.</param>
 internal sealed record Body(Map Content)
 {
-    /// <summary>Whether a request may come without it.</summary>
     public bool IsOptional { get; init; }
 
     public string? Description { get; init; }

@@ -3,7 +3,6 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary><c>raftcluster-node openapi</c>: prints the document without a running node.</summary>
 internal static class OpenApiCommand
 {
-    /// <returns>The exit code.</returns>
     public static int Run(ReadOnlySpan<string> arguments, IEnumerable<Route> routes, Stream output, TextWriter error)
     {
         if (arguments is ["--help" or "-h"])

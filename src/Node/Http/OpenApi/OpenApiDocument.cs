@@ -32,7 +32,6 @@ internal static class OpenApiDocument
         + "414 or 431 by the server "
         + $"underneath, without a body. An address of more than {Dispatcher.MaxUrlLength:N0} bytes is 414 too.";
 
-    /// <summary>The document of these routes, as JSON.</summary>
     public static byte[] Generate(IEnumerable<Route> routes)
     {
         var ids = new HashSet<string>();

@@ -8,7 +8,6 @@ internal static class OpenApiPage
     private static Task<byte[]>? _document;
     private static object? _documentLock;
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if (call.Query.RejectUnknown() is { } problem)

@@ -15,7 +15,6 @@ internal static class ProblemSpec
 {
     private static readonly Schema _code = TypeSchema.OfMember(ResponseJson.Default.ProblemDetailsBody, "code");
 
-    /// <summary>The JSON body of every error response.</summary>
     public static readonly Schema Details = TypeSchema.Of(ResponseJson.Default.ProblemDetailsBody);
 
     /// <summary>

@@ -17,8 +17,6 @@ internal static class FenceList
 
     /// <summary>Reads a list.</summary>
     /// <param name="field">The name of the header or parameter, for errors.</param>
-    /// <param name="text">The list.</param>
-    /// <param name="fences">The parsed fences.</param>
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(string field, string text, out ImmutableArray<Fence> fences)
     {

@@ -6,8 +6,6 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Http;
 
 /// <summary>A request's JSON body, read completely and checked to be strict JSON.</summary>
-/// <param name="Body">The bytes of the body.</param>
-/// <param name="Document">The parsed JSON.</param>
 internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDisposable
 {
     /// <summary>
@@ -34,8 +32,6 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
 
     /// <summary>Reads a request's body.</summary>
     /// <param name="max">The maximum length, in bytes.</param>
-    /// <param name="types">The accepted media types.</param>
-    /// <param name="requiresType">Whether the request must specify a media type.</param>
     public static async ValueTask<(Problem? Problem, JsonRequest? Request)> ReadAsync(
         Call call,
         int max,

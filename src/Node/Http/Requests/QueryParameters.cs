@@ -18,7 +18,6 @@ internal struct QueryParameters
 
     private List<Parameter>? _parameters;
 
-    /// <summary>Whether all parameters are consumed.</summary>
     public readonly bool IsEmpty => _parameters is not { Count: > 0 };
 
     /// <summary>Reads a query.</summary>
@@ -190,7 +189,6 @@ internal struct QueryParameters
     private readonly record struct Parameter(string Name, string Value, byte[]? Bytes);
 
     /// <summary>Consumes and validates the start, the end or the prefix of a range of keys.</summary>
-    /// <param name="field">The parameter's name.</param>
     /// <param name="key">Its bytes; null when it is missing.</param>
     /// <param name="table">The table, because keys of <c>kv</c> may be any bytes; null if it is no row's key.</param>
     /// <returns>The error; null if it is valid or missing.</returns>

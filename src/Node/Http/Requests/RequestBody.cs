@@ -7,13 +7,11 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Reads a request's body, within a limit.</summary>
 internal static class RequestBody
 {
     /// <summary>The maximum length of a body that holds more than one value, in bytes.</summary>
     public const int MaxLength = 4 << 20;
 
-    /// <summary>Whether the request has a body.</summary>
     public static bool IsIn(Call call) =>
         call.Request.ContentLength != 0
         && call.Http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;

@@ -16,7 +16,6 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal static class RequestHash
 {
-    /// <summary>The hash of a request.</summary>
     public static Hash128 Of(Call call, ReadOnlySpan<byte> body)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

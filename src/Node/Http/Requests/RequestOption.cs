@@ -43,7 +43,6 @@ internal enum RequestOption
     EchoedResponseHeader,
 }
 
-/// <summary>The names of the request's options, as headers and as parameters.</summary>
 internal static class RequestOptionNames
 {
     /// <summary>By the name of the header, in any letter case.</summary>
@@ -102,7 +101,6 @@ internal static class RequestOptionNames
     public static readonly FrozenDictionary<string, (RequestOption Option, string Header)> Parameters =
         ClientHeaders.ToFrozenDictionary(ParameterOf, header => (Headers[header], header));
 
-    /// <summary>The query parameter that is equivalent to a header.</summary>
     public static string ParameterOf(string header)
     {
         var hasPrefix = header.StartsWith(HeaderNames.Prefix, StringComparison.Ordinal);

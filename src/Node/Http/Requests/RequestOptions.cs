@@ -16,7 +16,6 @@ internal sealed class RequestOptions : CallerOptions
 {
     private const int MaxFences = 16;
 
-    /// <summary>The maximum timeout of a request.</summary>
     public static readonly TimeSpan MaxWait = TimeSpan.FromHours(1);
 
     private readonly NodeServices _node;
@@ -44,9 +43,7 @@ internal sealed class RequestOptions : CallerOptions
     public override bool SpecifiesDurability => IsSpecified(RequestOption.Durability);
 
     /// <summary>Parses the headers, and consumes the query parameters that are equivalent to headers.</summary>
-    /// <param name="query">The request's parameters.</param>
     /// <param name="node">Checks a session token, and has the default timeout.</param>
-    /// <param name="options">The parsed options.</param>
     /// <returns>The error; null if the options are valid.</returns>
     public static Problem? Read(
         IHeaderDictionary headers,

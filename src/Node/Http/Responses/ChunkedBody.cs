@@ -52,8 +52,6 @@ internal sealed class ChunkedBody(PipeWriter body) : Stream
     }
 
     /// <summary>Ends the body with a trailer.</summary>
-    /// <param name="field">The trailer's name.</param>
-    /// <param name="cancellationToken">Cancels the wait for the client.</param>
     public async ValueTask EndAsync(string field, string value, CancellationToken cancellationToken) =>
         await body.WriteAsync(Encoding.ASCII.GetBytes($"0\r\n{field}: {value}\r\n\r\n"), cancellationToken);
 

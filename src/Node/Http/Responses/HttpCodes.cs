@@ -62,7 +62,6 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(code),
         };
 
-    /// <summary>A problem's code and its title.</summary>
     public static (string Code, string Title) Text(ProblemCode code) =>
         code switch
         {
@@ -122,7 +121,6 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(code),
         };
 
-    /// <summary>The name of an outcome in the API.</summary>
     public static string Text(ProblemOutcome outcome) =>
         outcome switch
         {
@@ -132,7 +130,6 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(outcome),
         };
 
-    /// <summary>The name of a durability in the API.</summary>
     public static string Text(Durability durability) =>
         durability switch
         {
@@ -142,7 +139,6 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(durability),
         };
 
-    /// <summary>The name of a failover mode in the API.</summary>
     public static string Text(FailoverMode mode) =>
         mode switch
         {
@@ -151,7 +147,6 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(mode),
         };
 
-    /// <summary>The name of a disk's health in the API.</summary>
     public static string Text(DiskHealth health) =>
         health switch
         {
@@ -161,7 +156,6 @@ internal static class HttpCodes
             _ => throw Expect.Unhandled(health),
         };
 
-    /// <summary>The name of a role in the API.</summary>
     public static string Text(Role role) =>
         role switch
         {

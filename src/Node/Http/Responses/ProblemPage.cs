@@ -6,10 +6,8 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /problems/{code}</c>: what a problem's <c>type</c> points at.</summary>
 internal static class ProblemPage
 {
-    /// <summary>The prefix of its paths.</summary>
     public const string Root = "/problems/";
 
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         if (call.Query.RejectUnknown() is { } problem)

@@ -19,7 +19,6 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal static class ResultResponses
 {
-    /// <summary>Writes the response for a result.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result result) =>
         result switch
         {

@@ -18,7 +18,6 @@ internal static class CompactHistory
     private const string Age = HistoryCompaction.AgeMember;
     private const string Force = HistoryCompaction.ForceMember;
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if ((call.Query.RejectUnknown() ?? CheckOptions(call.Options)) is { } error)

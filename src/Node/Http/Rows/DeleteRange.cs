@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>DELETE</c> of a table's rows: removes every row whose key has a prefix, in one revision.</summary>
 internal static class DeleteRange
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         // Each check returns null if it passes. The first problem skips the remaining checks.

@@ -9,7 +9,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Reads a <see cref="RangeQuery"/> from the parameters of a request.</summary>
 internal static class RangeParameters
 {
     /// <summary>
@@ -34,14 +33,10 @@ internal static class RangeParameters
     /// <summary>The parameters of a request for a range of rows that have columns.</summary>
     public static readonly string[] ParametersOfTables = [.. Parameters, "where", "index"];
 
-    /// <summary>The maximum number of filters.</summary>
     public const int MaxFilters = 16;
 
     /// <summary>Reads the query.</summary>
-    /// <param name="query">The request's parameters.</param>
-    /// <param name="table">The table to read.</param>
     /// <param name="history">The cluster's history, or null to leave <see cref="Bind"/> to the caller.</param>
-    /// <param name="range">The parsed query.</param>
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(in QueryParameters query, string table, History? history, out RangeQuery range)
     {

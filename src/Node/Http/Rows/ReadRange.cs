@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);

@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal sealed class ReadRow(string table, byte[] key) : RowsRead
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);

@@ -9,7 +9,6 @@ internal static class RowResponses
 {
     /// <summary>Responds that a row was written: 201 for a new one, 200 for one that was replaced.</summary>
     /// <param name="revision">The revision that wrote it.</param>
-    /// <param name="version">How often it was written.</param>
     /// <param name="lease">The lease it is on; 0 for none.</param>
     /// <param name="existed">
     /// Whether the resource existed although its version is 1, as the table <c>kv</c> does before its first definition.
@@ -34,14 +33,12 @@ internal static class RowResponses
     public static string LeaseJsonMember(long lease) =>
         lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $",\"lease\":{lease}");
 
-    /// <summary>Responds that a row was removed.</summary>
     public static ValueTask DeletedAsync(Call call, long revision)
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);
         return call.EndJsonAsync($"{{\"revision\":{revision},\"deleted\":true}}");
     }
 
-    /// <summary>Responds that the rows of a range were removed.</summary>
     public static ValueTask DeletedAsync(Call call, long revision, long count)
     {
         call.SetHeaders(StatusCodes.Status200OK, revision);

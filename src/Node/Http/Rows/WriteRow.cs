@@ -112,7 +112,6 @@ internal static class WriteRow
         }
     }
 
-    /// <summary>Removes a row.</summary>
     public static ValueTask DeleteAsync(Call call)
     {
         var problem = TablePath.ReadForWriting(call, out var table);

@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /v1/tables/{table}</c> and <c>HEAD</c>: returns a table's definition.</summary>
 internal static class ReadTable
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);

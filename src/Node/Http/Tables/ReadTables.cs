@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>GET /v1/tables</c> and <c>HEAD</c>: all tables, the built-in one first.</summary>
 internal static class ReadTables
 {
-    /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         DateTimeOffset? at = null;

@@ -4,7 +4,6 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Parses the name of a table in a path.</summary>
 internal static class TablePath
 {
     /// <summary>Reads the name of a table that is to be read.</summary>

@@ -4,7 +4,6 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Writes a table as JSON.</summary>
 internal static class TableWriter
 {
     /// <summary>A single table, in the form that a PUT accepts.</summary>

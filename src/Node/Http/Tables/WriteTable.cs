@@ -46,7 +46,6 @@ internal static class WriteTable
         }
     }
 
-    /// <summary>Writes the response to a definition.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.TableDefined defined)
     {
         RowResponses.SetWritten(call, defined.Revision, defined.Version, defined.Existed);

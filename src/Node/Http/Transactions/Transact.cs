@@ -12,7 +12,6 @@ internal static class Transact
     /// <summary>A longer response is sent in slices.</summary>
     private const int SliceBytes = 256 << 10;
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         var problem = call.Query.RejectUnknown() ?? RejectConditionHeader(call);

@@ -13,8 +13,6 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     /// <summary>The request's body, in case the read is forwarded to the leader.</summary>
     public override ReadOnlyMemory<byte> Body => sent;
 
-    /// <summary>Handles the request.</summary>
-    /// <param name="input">The parsed transaction.</param>
     public static ValueTask RespondAsync(Call call, TransactionInput input, ReadOnlyMemory<byte> body)
     {
         // The request is a POST, but must not be treated as one that may have changed something.

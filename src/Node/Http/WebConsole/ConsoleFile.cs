@@ -7,15 +7,11 @@ using RaftCluster.Node.Api;
 namespace RaftCluster.Node.Http.WebConsole;
 
 /// <summary><c>GET /ui</c> and <c>/ui/{file}</c>: the web console, from files in this assembly.</summary>
-/// <param name="Body">The file.</param>
-/// <param name="ContentType">Its media type.</param>
 /// <param name="Tag">Its entity tag: it changes with the content.</param>
 internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHeaderValue Tag)
 {
-    /// <summary>The prefix of the console's paths.</summary>
     public const string Root = "/ui/";
 
-    /// <summary>The page itself.</summary>
     public const string Page = "index.html";
 
     /// <summary>
@@ -30,7 +26,6 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
 
     private static readonly Lazy<FrozenDictionary<string, ConsoleFile>> _all = new(Load);
 
-    /// <summary>All files, by name.</summary>
     public static FrozenDictionary<string, ConsoleFile> All => _all.Value;
 
     /// <summary>

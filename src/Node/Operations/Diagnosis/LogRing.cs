@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Operations.Diagnosis;
 /// </summary>
 internal sealed class LogRing(TimeProvider time) : ILoggerProvider
 {
-    /// <summary>How many lines are kept.</summary>
     public const int Capacity = 2000;
 
     /// <summary>
@@ -22,7 +21,6 @@ internal sealed class LogRing(TimeProvider time) : ILoggerProvider
     private readonly Queue<string> _lines = new();
 
     /// <summary>The newest lines, the oldest of them first.</summary>
-    /// <param name="max">How many at most.</param>
     public IReadOnlyList<string> Read(int max)
     {
         lock (_gate)

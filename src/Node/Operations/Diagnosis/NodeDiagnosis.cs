@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Operations.Diagnosis;
 /// <summary>The measurements and recent log lines that a node collects about itself, for troubleshooting.</summary>
 internal sealed class NodeDiagnosis(TimeProvider time)
 {
-    /// <summary>When the node started.</summary>
     public DateTimeOffset StartedAt { get; } = time.GetUtcNow();
 
     /// <summary>This machine's wall clock, right or wrong.</summary>
@@ -15,7 +14,6 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     /// <summary>The durations of the log's recent syncs, which every write waits for.</summary>
     public LatencyWindow Syncs { get; } = new();
 
-    /// <summary>The Prometheus metrics.</summary>
     public NodeMetrics Metrics { get; } = new();
 
     /// <summary>The number and latency of clients' requests.</summary>
@@ -28,8 +26,6 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     public LogRing Log { get; } = new(time);
 
     /// <summary>Records a sync of the log.</summary>
-    /// <param name="took">How long it took.</param>
-    /// <param name="bytes">How many bytes were synced.</param>
     public void RecordSync(TimeSpan took, long bytes)
     {
         Syncs.Add(took);

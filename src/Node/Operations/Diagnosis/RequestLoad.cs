@@ -19,7 +19,6 @@ internal sealed class RequestLoad
     /// <summary>How many requests got a status of 500 or more.</summary>
     public long Failed => Interlocked.Read(ref _failed);
 
-    /// <summary>Records a completed request.</summary>
     public void Add(bool isWrite, TimeSpan took, int status)
     {
         (isWrite ? Writes : Reads).Add(took);

@@ -15,7 +15,6 @@ internal sealed class HttpMeters(MetricsWriter writer) : ICollector
     private static readonly Exemplar.LabelKey _traceId = Exemplar.Key("trace_id");
     private int _inFlight;
 
-    /// <summary>Records that a request has arrived.</summary>
     public void Begin() => Interlocked.Increment(ref _inFlight);
 
     /// <summary>Records that a request has completed, or that its client has left.</summary>

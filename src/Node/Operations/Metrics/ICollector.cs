@@ -4,7 +4,6 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal interface ICollector
 {
     /// <summary>Writes the current values.</summary>
-    /// <param name="writer">Receives the values.</param>
     /// <param name="cancellation">
     /// Cancelled when the scrape can't wait any longer. Values that are not available by then are omitted.
     /// </param>

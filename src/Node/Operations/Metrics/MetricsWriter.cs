@@ -62,7 +62,6 @@ internal sealed class MetricsWriter
     public IHistogram Histogram(SeriesDefinition series, params string[] labels) =>
         labels.Length == 0 ? _histograms[series] : _histograms[series].WithLabels(labels);
 
-    /// <summary>Begins a scrape.</summary>
     public void Begin() => _set.Clear();
 
     /// <summary>Sets a gauge; null if its value is unknown.</summary>

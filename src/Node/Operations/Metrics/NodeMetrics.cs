@@ -44,12 +44,9 @@ internal sealed class NodeMetrics
     /// <summary>Reads at the read gate, and forwarded requests.</summary>
     public ReadMeters Reads { get; }
 
-    /// <summary>The measurements of the consensus layer.</summary>
     public ConsensusMeasures Consensus { get; }
 
     /// <summary>Records a sync of the log.</summary>
-    /// <param name="took">How long it took.</param>
-    /// <param name="bytes">How many bytes were synced.</param>
     public void RecordSync(TimeSpan took, long bytes)
     {
         _syncs.Observe(took.TotalSeconds);
@@ -68,18 +65,15 @@ internal sealed class NodeMetrics
     public void Add(MetricsWriter writer, ICollector collector) => _featureCollectors.Add((writer, collector));
 
     /// <summary>The media type of what <see cref="WriteAsync"/> writes.</summary>
-    /// <param name="isOpenMetrics">Whether the format is OpenMetrics.</param>
     public static string ContentType(bool isOpenMetrics) =>
         isOpenMetrics
             ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
             : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
 
     /// <summary>Collects all metrics and writes them. Calls must not overlap, because they share a writer.</summary>
-    /// <param name="to">The output.</param>
     /// <param name="isOpenMetrics">
     /// Whether to write OpenMetrics, which supports exemplars, rather than Prometheus's text format.
     /// </param>
-    /// <param name="cancellation">Cancels the scrape.</param>
     /// <exception cref="OperationCanceledException">The call was cancelled.</exception>
     public async Task WriteAsync(Stream to, bool isOpenMetrics, CancellationToken cancellation)
     {

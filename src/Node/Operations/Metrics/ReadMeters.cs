@@ -36,9 +36,6 @@ internal sealed class ReadMeters
     }
 
     /// <summary>Records a read that was checked at the gate.</summary>
-    /// <param name="level">The consistency that it requested.</param>
-    /// <param name="gateResult">The gate's decision.</param>
-    /// <param name="waited">How long that took.</param>
     public void RecordGateCheck(ReadConsistency level, ReadGateResult gateResult, TimeSpan waited)
     {
         _gateChecks[((int)level * _gateResults.Length) + (int)gateResult].Inc();
@@ -49,7 +46,6 @@ internal sealed class ReadMeters
     public void RecordPass(ReadConsistency level) => _gateChecks[(int)level * _gateResults.Length].Inc();
 
     /// <summary>Records the staleness of a read that this node served from a replica that may be behind.</summary>
-    /// <param name="level">The consistency that it requested.</param>
     /// <param name="staleness">The upper bound of the replica's staleness; null if it is unknown.</param>
     public void RecordStaleness(ReadConsistency level, TimeSpan? staleness)
     {
@@ -59,6 +55,5 @@ internal sealed class ReadMeters
         }
     }
 
-    /// <summary>Records a request that was forwarded to the leader.</summary>
     public void Forwarded(Forwarded result) => _forwarded[(int)result].Inc();
 }

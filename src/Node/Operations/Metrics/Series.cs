@@ -15,7 +15,6 @@ internal static class Series
     /// </summary>
     public const int Members = 16;
 
-    // The number of read consistency levels.
     private const int ConsistencyLevels = 4;
 
     /// <summary>The pools of each kind of budget, with their root.</summary>
@@ -471,7 +470,6 @@ internal static class Series
         ("process_working_set_bytes", "Process working set"),
     ];
 
-    /// <summary>The bucket bounds for durations of requests, in any protocol.</summary>
     public static double[] RequestBuckets => _requestBuckets;
 
     /// <summary>All metrics of the core, including those of storage and replication.</summary>

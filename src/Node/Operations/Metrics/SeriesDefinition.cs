@@ -1,12 +1,10 @@
 namespace RaftCluster.Node.Operations.Metrics;
 
-/// <summary>The Prometheus type of a metric.</summary>
 internal enum SeriesKind
 {
     /// <summary>It only grows. A restart of the node resets it.</summary>
     Counter,
 
-    /// <summary>It goes up and down.</summary>
     Gauge,
 
     /// <summary>It counts observations, such as durations, in buckets.</summary>
@@ -14,10 +12,8 @@ internal enum SeriesKind
 }
 
 /// <summary>The definition of one metric.</summary>
-/// <param name="Kind">Its Prometheus type.</param>
 /// <param name="Name">Its name, by Prometheus's conventions.</param>
 /// <param name="Help">What it means, in one line.</param>
-/// <param name="Labels">The label names.</param>
 /// <param name="MaxLabelSets">
 /// The maximum number of label combinations; 1 without labels. For each combination, a histogram has a series per
 /// bucket, and three more: <c>+Inf</c>, the sum and the count.

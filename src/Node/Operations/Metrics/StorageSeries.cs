@@ -5,7 +5,6 @@ internal static class StorageSeries
 {
     private static readonly SeriesList _all = [];
 
-    /// <summary>The bucket bounds for durations of disk syncs.</summary>
     public static readonly double[] SyncBuckets = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
 
     // The log on the disk.
@@ -171,6 +170,5 @@ internal static class StorageSeries
         "Retained row versions of shared tables that lost a conflict."
     );
 
-    /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 }

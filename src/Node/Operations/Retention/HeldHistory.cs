@@ -16,8 +16,6 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
     /// Lowers a floor to the held history. Each subscription or site holds history only up to a maximum age, and none
     /// does on a low disk.
     /// </summary>
-    /// <param name="rows">A view.</param>
-    /// <param name="features">The features that hold history.</param>
     /// <param name="floor">The requested floor.</param>
     /// <param name="now">The cluster's time.</param>
     /// <param name="isDiskLow">Whether a voter's disk is low.</param>

@@ -83,10 +83,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private volatile bool _isSettling;
 
     /// <summary>Starts the background tasks.</summary>
-    /// <param name="policy">How much history is kept.</param>
     /// <param name="holders">The features that hold history beyond the policy.</param>
     /// <param name="rate">The maximum number of versions and changes removed per second.</param>
-    /// <param name="consensus">The consensus layer.</param>
     /// <param name="diskSpace">Reads the free disk space; null if that is not monitored.</param>
     /// <param name="budget">
     /// Makes the stores on the disk reclaim space one at a time; null if this is the only store.

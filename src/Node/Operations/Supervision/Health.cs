@@ -9,8 +9,6 @@ namespace RaftCluster.Node.Operations.Supervision;
 internal readonly record struct Check(string Name, string? Error);
 
 /// <summary>Runs the readiness checks behind <c>/readyz</c>, which decide whether the node can serve.</summary>
-/// <param name="consensus">Provides the leader and the commit index.</param>
-/// <param name="store">Provides the applied index.</param>
 /// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
 internal sealed class Health(
     IClusterStatus consensus,

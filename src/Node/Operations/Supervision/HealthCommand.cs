@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Operations.Supervision;
 /// </summary>
 internal static class HealthCommand
 {
-    /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
         raftcluster-node health: checks the health of the running node that has these options
 
@@ -25,8 +24,6 @@ internal static class HealthCommand
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     /// <summary>Runs the command.</summary>
-    /// <param name="arguments">The arguments after <c>health</c>.</param>
-    /// <param name="environment">The environment's variables.</param>
     /// <returns>The exit code. An unhealthy node gives <see cref="ExitCode.Internal"/>, which is 1.</returns>
     public static async Task<int> RunAsync(
         string[] arguments,

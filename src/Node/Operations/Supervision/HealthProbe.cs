@@ -6,22 +6,18 @@ using RaftCluster.Node.Platform.Security;
 namespace RaftCluster.Node.Operations.Supervision;
 
 /// <summary>The result of a health probe.</summary>
-/// <param name="Passed">Whether the node is healthy.</param>
 /// <param name="Text">The response body, or why the request failed.</param>
 internal readonly record struct HealthResponse(bool Passed, string Text);
 
 /// <summary>Queries the health endpoints of a node on this machine, at the address on which it listens.</summary>
 internal sealed class HealthProbe : IDisposable
 {
-    /// <summary>The path that reports whether the process works.</summary>
     public const string Live = "/livez";
 
-    /// <summary>The path that reports whether the node can serve.</summary>
     public const string Ready = "/readyz";
 
     private readonly HttpClient _http;
 
-    /// <param name="timeLimit">How long a response may take.</param>
     public HealthProbe(NodeOptions options, TimeSpan timeLimit) =>
         _http = new HttpClient(Handler(options.Security))
         {

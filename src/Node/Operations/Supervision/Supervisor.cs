@@ -29,13 +29,11 @@ internal sealed partial class Supervisor(ILogger log)
     /// <summary>Sets the status text that <c>systemctl status</c> shows.</summary>
     public void SetStatus(string status) => Notify($"STATUS={status}");
 
-    /// <summary>Reports that the node is serving.</summary>
     public void Ready(string status) => Notify($"READY=1\nSTATUS={status}");
 
     /// <summary>Sends a watchdog heartbeat.</summary>
     public void Heartbeat(string status) => Notify($"WATCHDOG=1\nSTATUS={status}");
 
-    /// <summary>Reports that the node is stopping.</summary>
     public void Stopping(string status) => Notify($"STOPPING=1\nSTATUS={status}");
 
     /// <summary>

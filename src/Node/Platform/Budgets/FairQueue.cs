@@ -21,7 +21,6 @@ internal sealed class FairQueue<TLane>(long capacity)
     private long _virtualTime;
     private long _arrivals;
 
-    /// <summary>The number of waiting callers.</summary>
     public int Waiting
     {
         get

@@ -56,13 +56,11 @@ internal sealed class MemoryBudget
     /// <summary>Its name in metrics and messages.</summary>
     public string Name { get; }
 
-    /// <summary>What it counts.</summary>
     public BudgetUnit Unit { get; }
 
     /// <summary>The amount that it can always reserve, whatever the other pools use.</summary>
     public long Guaranteed { get; }
 
-    /// <summary>The configured maximum.</summary>
     public long Maximum { get; }
 
     /// <summary>
@@ -86,7 +84,6 @@ internal sealed class MemoryBudget
     /// <summary>What is reserved, in a root by all its pools.</summary>
     public long Used => Volatile.Read(ref _used);
 
-    /// <summary>How many reservations were rejected.</summary>
     public long Rejected => Volatile.Read(ref _rejected);
 
     /// <summary>What could be reserved now; below zero while it is overdrawn.</summary>
@@ -110,7 +107,6 @@ internal sealed class MemoryBudget
     /// <summary>Whether large reservations get nothing more.</summary>
     public bool IsFull => Available <= SmallReserve;
 
-    /// <summary>Whether a reservation is waiting in its queue.</summary>
     public bool HasWaiters => _waiters.Count > 0;
 
     /// <summary>The amount that large reservations must leave free, so that small ones still succeed.</summary>
@@ -381,12 +377,9 @@ internal sealed class MemoryBudget
     }
 }
 
-/// <summary>What a budget counts.</summary>
 internal enum BudgetUnit
 {
-    /// <summary>Bytes of memory.</summary>
     Bytes,
 
-    /// <summary>Open files, which includes sockets.</summary>
     Files,
 }

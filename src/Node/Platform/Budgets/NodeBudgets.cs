@@ -29,8 +29,6 @@ internal sealed class NodeBudgets
         : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768) { }
 
     /// <summary>Creates the budgets of a node.</summary>
-    /// <param name="plan">How its heap is divided.</param>
-    /// <param name="files">How many files it may have open.</param>
     /// <param name="clientConnections">How many of them are for the connections of clients.</param>
     public NodeBudgets(MemoryPlan plan, long files, long clientConnections)
     {
@@ -104,7 +102,6 @@ internal sealed class NodeBudgets
         );
     }
 
-    /// <summary>How the heap is divided.</summary>
     public MemoryPlan Plan { get; }
 
     /// <summary>The root of all pools of memory.</summary>

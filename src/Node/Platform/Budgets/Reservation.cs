@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Platform.Budgets;
 
-/// <summary>When a reservation may grow.</summary>
 internal enum Admission
 {
     /// <summary>Only within its pool and its owner's share.</summary>
@@ -22,7 +21,6 @@ internal enum Admission
 /// An amount reserved from a <see cref="MemoryBudget"/> until it is disposed. It may be disposed twice, and used again
 /// after that. Only one task at a time may change its size.
 /// </summary>
-/// <param name="pool">The budget that it is reserved from.</param>
 /// <param name="owner">
 /// The caller that it is charged to, which may use only a share of the pool; null for none.
 /// </param>
@@ -83,6 +81,5 @@ internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposabl
         }
     }
 
-    /// <summary>Releases the whole amount.</summary>
     public void Dispose() => Resize(0);
 }

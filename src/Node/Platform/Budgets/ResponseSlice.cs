@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Platform.Budgets;
 /// each row, ends the slice when the budget rejects that, and releases everything once the client has read the slice.
 /// So it never waits for memory while it holds some. Not thread-safe.
 /// </summary>
-/// <param name="pool">The budget.</param>
 /// <param name="owner">Whose share it counts against.</param>
 internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposable
 {
@@ -25,7 +24,6 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     // The length of the row that TryAdd has rejected; 0 for none.
     private long _rejectedRowBytes;
 
-    /// <summary>Whether it has reserved something.</summary>
     public bool HoldsMemory => Reserved > 0;
 
     /// <summary>Whether the slice ended before a row, for lack of memory.</summary>

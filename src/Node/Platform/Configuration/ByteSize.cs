@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>Parses and formats sizes such as <c>4096</c>, <c>64KiB</c>, <c>1.5 GiB</c> and <c>64mb</c>.</summary>
 public static class ByteSize
 {
-    /// <summary>Describes the accepted syntax, for error messages.</summary>
     public const string Syntax = Measures.SizeForm;
 
     /// <summary>Formats a size for display, rounded: <c>512 B</c>, <c>1.5 MiB</c>.</summary>

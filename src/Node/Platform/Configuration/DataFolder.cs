@@ -15,7 +15,6 @@ public sealed class DataFolder : IDisposable
     private const string PidFileName = "pid";
     private const string LogName = "log";
 
-    /// <summary>The file that records which node and cluster the folder belongs to.</summary>
     internal const string IdentityName = "identity.json";
 
     private readonly FileStream _lock;
@@ -48,7 +47,6 @@ public sealed class DataFolder : IDisposable
     public NodeIdentity Identity => _identity ?? throw new InvalidOperationException("the folder is nobody's yet");
 
     /// <summary>Opens and locks a folder, and creates it if it does not exist.</summary>
-    /// <param name="path">The folder.</param>
     /// <param name="folder">The folder, locked; null when it is rejected.</param>
     /// <returns>Why it can't be used; null when it can.</returns>
     public static StartFault? Open(string path, out DataFolder? folder)
@@ -88,7 +86,6 @@ public sealed class DataFolder : IDisposable
     /// <summary>
     /// Claims the folder for a node: writes the identity into a new folder, or checks it against the stored one.
     /// </summary>
-    /// <param name="identity">The node that is to use it.</param>
     /// <param name="specified">Which parts of the identity were specified as options.</param>
     /// <returns>Why the node must not use the folder; null if it may.</returns>
     public StartFault? Claim(NodeIdentity identity, SpecifiedOptions specified)

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// </summary>
 public static class Duration
 {
-    /// <summary>Describes the accepted syntax, for error messages.</summary>
     public const string Syntax = Measures.TimeForm;
 
     private static readonly TimeSpan _max = TimeSpan.FromDays(365);

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <summary>Checks a path that a user has given for a file.</summary>
 internal static class FilePathCheck
 {
     /// <summary>

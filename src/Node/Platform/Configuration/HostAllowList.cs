@@ -37,14 +37,11 @@ public sealed class HostAllowList
     /// <summary>The default of <c>--issuer-allow</c>, which allows nothing.</summary>
     public static HostAllowList ForIssuers { get; } = new("--issuer-allow", "fetches of keys", rules: []);
 
-    /// <summary>Whether it allows nothing.</summary>
     public bool IsEmpty => _rules.Length == 0;
 
     /// <summary>
     /// The list for the same purpose that allows these comma-separated names, addresses and networks.
     /// </summary>
-    /// <param name="text">The option's value.</param>
-    /// <param name="reportError">Called with the error of each invalid entry.</param>
     public HostAllowList Allow(string text, Action<string> reportError)
     {
         List<Rule> rules = [];

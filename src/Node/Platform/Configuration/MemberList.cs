@@ -10,8 +10,6 @@ internal static class MemberList
         "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it";
 
     /// <summary>Parses the list, and skips each member that is invalid or collides with an earlier one.</summary>
-    /// <param name="text">The list.</param>
-    /// <param name="reportError">Called with each validation error.</param>
     /// <returns>The valid members, ordered by id.</returns>
     public static ImmutableArray<Member> Read(string text, Action<string> reportError)
     {

@@ -13,13 +13,10 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// </summary>
 public sealed record NodeIdentity
 {
-    /// <summary>The format this code writes.</summary>
     public const int CurrentFormat = 1;
 
-    /// <summary>The file's format.</summary>
     public required int Format { get; init; }
 
-    /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
     /// <summary>The cluster's id: 16 hexadecimal digits.</summary>
@@ -28,7 +25,6 @@ public sealed record NodeIdentity
     /// <summary>The history's epoch: 1, and one more for each backup restored.</summary>
     public required int Epoch { get; init; }
 
-    /// <summary>The node's id.</summary>
     public required string Node { get; init; }
 
     /// <summary>The base URL of its HTTP API when the folder was made.</summary>
@@ -51,7 +47,6 @@ public sealed record NodeIdentity
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public int? MadeWith { get; init; }
 
-    /// <summary>Whether the node is a read replica.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Replica { get; init; }
 
@@ -75,7 +70,6 @@ public sealed record NodeIdentity
     /// Why a node with this identity must not use a folder that has the identity <paramref name="stored"/>; null if it
     /// may.
     /// </summary>
-    /// <param name="stored">The identity stored in the folder.</param>
     /// <param name="specified">
     /// Which parts of this identity were specified; the others are taken from the folder. Addresses and members may
     /// change.

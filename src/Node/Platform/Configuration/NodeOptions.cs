@@ -20,7 +20,6 @@ public enum LogFormat : byte
 /// <summary>Which options were specified, of those that are otherwise taken from the data folder.</summary>
 public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
 {
-    /// <summary>All of them.</summary>
     public static SpecifiedOptions All { get; } = new(Cluster: true, ClusterId: true, Http: true, Peer: true);
 }
 
@@ -30,10 +29,8 @@ public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, b
 /// </summary>
 public sealed partial record NodeOptions
 {
-    /// <summary>Where the HTTP API listens.</summary>
     public IPEndPoint HttpEndPoint => Addresses.ListenEndPoint(Http.Host, Http.Port, Listen);
 
-    /// <summary>Where the peer port listens.</summary>
     public IPEndPoint PeerEndPoint => Addresses.ListenEndPoint(Peer.Host, Peer.Port, Listen);
 
     /// <summary>The ids of the members that were specified, in order; null if none were.</summary>
@@ -80,7 +77,6 @@ public sealed partial record NodeOptions
     /// <summary>How stale this node may be and still count as ready; null for no limit.</summary>
     public TimeSpan? MaxStaleness => Replica ? TimeSpan.FromSeconds(5) : null;
 
-    /// <summary>This node as a member.</summary>
     public Member Self => new(Node, Http, Peer);
 
     /// <summary>

@@ -34,7 +34,6 @@ internal abstract class OptionAttribute(string name, string? value, string help,
 
     public string Variable => VariableOf(Name);
 
-    /// <summary>The environment variable that sets an option.</summary>
     public static string VariableOf(string name) => $"RAFT_{name.ToUpperInvariant().Replace('-', '_')}";
 }
 
@@ -50,7 +49,6 @@ internal sealed class SwitchOptionAttribute(string name, string help, [CallerLin
 internal sealed class NameOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
     : OptionAttribute(name, "NAME", help, line);
 
-/// <summary>The path of a file.</summary>
 internal sealed class FileOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
     : OptionAttribute(name, "FILE", help, line);
 

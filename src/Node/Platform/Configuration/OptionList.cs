@@ -38,7 +38,6 @@ internal static class OptionList
         "RAFT_FENCE",
     ];
 
-    /// <summary>What <c>--help</c> prints.</summary>
     public static string Help()
     {
         var text = new System.Text.StringBuilder()

@@ -13,7 +13,6 @@ public sealed partial class OptionReader
     /// Reads the path of a folder that is created if it does not exist. A path that looks mistyped is accepted only if
     /// the folder already has data.
     /// </summary>
-    /// <param name="name">The option.</param>
     /// <param name="content">A search pattern for the files that show that it has data.</param>
     private string ReadFolder(string name, string content)
     {

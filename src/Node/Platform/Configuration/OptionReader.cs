@@ -6,12 +6,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <summary>The result of reading a node's options.</summary>
 public abstract record OptionsResult
 {
     private OptionsResult() { }
 
-    /// <summary>The options are complete and valid.</summary>
     public sealed record Valid(NodeOptions Options) : OptionsResult;
 
     /// <summary>The options are invalid. There is one line for each error.</summary>
@@ -46,8 +44,6 @@ public sealed partial class OptionReader
     }
 
     /// <summary>Reads the options: the command line wins over the environment, and that over the file.</summary>
-    /// <param name="arguments">The command line.</param>
-    /// <param name="environment">The environment's variables.</param>
     public static OptionsResult Read(IReadOnlyList<string> arguments, IDictionary environment)
     {
         var reader = new OptionReader(arguments, environment);
@@ -136,7 +132,6 @@ public sealed partial class OptionReader
     /// <param name="listed">The members of <c>--members</c>.</param>
     /// <param name="listedSelf">This node's entry there; null if it has none.</param>
     /// <param name="self">This node, with the addresses of <c>--http</c> and <c>--peer</c>.</param>
-    /// <param name="joins">Whether <c>--join</c> is specified.</param>
     private ImmutableArray<Member> InitialMembers(
         ImmutableArray<Member> listed,
         Member? listedSelf,

@@ -3,7 +3,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>Hides secrets in the values of options, so that they can be displayed or logged.</summary>
 public static class OptionRedaction
 {
-    /// <summary>Replaces a secret value.</summary>
     public const string Hidden = "(hidden)";
 
     private static readonly string[] _secretWords =
@@ -21,7 +20,6 @@ public static class OptionRedaction
     /// An option's value, or <see cref="Hidden"/> when its name says that it is, or leads to, a secret.
     /// </summary>
     /// <param name="name">The option's name, as on the command line without its dashes.</param>
-    /// <param name="value">The specified value.</param>
     public static string Redact(string name, string value) =>
         name.Split('-')
             .Any(word =>

@@ -3,7 +3,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>How traces are sent by OpenTelemetry's protocol.</summary>
 public enum OtlpProtocol : byte
 {
-    /// <summary>By gRPC.</summary>
     Grpc = 0,
 
     /// <summary>As protobuf in HTTP requests.</summary>
@@ -14,8 +13,6 @@ public enum OtlpProtocol : byte
 /// Where traces are sent, and how they are sampled. A null member falls back to OpenTelemetry's variables
 /// (<c>OTEL_*</c>) or defaults.
 /// </summary>
-/// <param name="Endpoint">The collector.</param>
-/// <param name="Protocol">The protocol that the collector expects.</param>
 /// <param name="Ratio">The fraction of requests without a trace that start one, from 0 to 1.</param>
 public sealed record OtlpOptions(Uri? Endpoint, OtlpProtocol? Protocol, double? Ratio)
 {

@@ -12,7 +12,6 @@ internal static class Product
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
 
-    /// <summary>When this process started.</summary>
     public static DateTimeOffset Started { get; } = ReadStart();
 
     /// <summary>

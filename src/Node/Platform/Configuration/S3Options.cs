@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <param name="Credentials">The path of the credentials file, or the word <c>ambient</c>.</param>
 public sealed partial record S3Options(Uri? Endpoint, string Region, string Credentials)
 {
-    /// <summary>The region if none is specified.</summary>
     public const string DefaultRegion = "us-east-1";
 
     /// <summary>Whether the AWS SDK searches the environment for credentials, instead of reading a file.</summary>
@@ -103,7 +102,6 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
 /// <param name="Key">An object's key or a prefix, without a slash at either end; empty for the whole bucket.</param>
 public sealed partial record S3Url(string Bucket, string Key)
 {
-    /// <summary>The syntax, for error messages.</summary>
     public const string Form = "s3://BUCKET/PREFIX, of letters, digits, '-', '_', '.' and '='";
 
     /// <summary>The start of the keys below it. The slash keeps <c>prod</c> apart from <c>prod2</c>.</summary>

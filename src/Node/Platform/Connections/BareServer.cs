@@ -73,10 +73,6 @@ internal static class BareServer
     }
 
     /// <summary>Starts a server.</summary>
-    /// <param name="options">Its options, including where it listens.</param>
-    /// <param name="transport">Accepts its connections.</param>
-    /// <param name="application">Handles its requests.</param>
-    /// <param name="logging">Where it logs.</param>
     /// <exception cref="IOException">An address can't be listened on.</exception>
     public static async Task<KestrelServer> StartAsync<TContext>(
         KestrelServerOptions options,

@@ -11,7 +11,6 @@ internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFeature
 {
     private const int Block = 4096;
 
-    /// <summary>The instance that all connections use.</summary>
     public static readonly BlockPool Instance = new();
 
     public override int MaxBufferSize => Shared.MaxBufferSize;

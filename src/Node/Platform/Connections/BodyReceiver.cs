@@ -5,13 +5,10 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Platform.Connections;
 
-/// <summary>The result of receiving a request body.</summary>
 internal enum ReceiveStatus
 {
-    /// <summary>The complete body was received.</summary>
     Complete,
 
-    /// <summary>It is longer than its limit.</summary>
     TooLong,
 
     /// <summary>The bodies of other requests held the memory budget for as long as it could wait.</summary>
@@ -31,7 +28,6 @@ internal enum ReceiveStatus
 /// connection stops receiving while that pool is full. Once a request has reserved them from the pool of bodies here,
 /// it calls <see cref="ReportRead"/>, which takes them out of the first pool.
 /// </remarks>
-/// <param name="pool">The budget.</param>
 /// <param name="maxStall">How long a client may send nothing in the middle of a body.</param>
 internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 {
@@ -54,7 +50,6 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
     private const long LargeHeap = 2L << 30;
 
-    /// <summary>Creates the receiver of a node.</summary>
     public BodyReceiver(NodeBudgets budgets)
         : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => ChargesCopies = budgets.Plan.Heap < LargeHeap;
 
@@ -115,14 +110,11 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// the pool of unread input first. Without that they could fill the connection's allowance, and stop its other
     /// streams too, such as lease renewals.
     /// </remarks>
-    /// <param name="memory">Its reservation.</param>
     /// <param name="charge">The amount to wait for.</param>
     /// <param name="body">
     /// The body's offset in the request, which is 0 except for later messages of a gRPC stream; its full length; and
     /// how many of its bytes have been received.
     /// </param>
-    /// <param name="timeout">How long it may wait.</param>
-    /// <param name="stop">Ends the wait.</param>
     /// <returns>False if it can't wait, or got no memory in time.</returns>
     public async ValueTask<bool> WaitForMemoryAsync(
         HttpContext http,

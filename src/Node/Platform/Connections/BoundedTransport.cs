@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Platform.Connections;
 /// <summary>
 /// Wraps a transport to limit its connections: each accepted connection must get a slot, or it is closed.
 /// </summary>
-/// <param name="transport">The transport that accepts the connections.</param>
 internal sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionSlots slots)
     : IConnectionListenerFactory,
         IConnectionListenerFactorySelector

@@ -100,7 +100,6 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
         }
     }
 
-    /// <summary>Undoes <see cref="BeginStream"/>.</summary>
     public void EndStream()
     {
         lock (_gate)

@@ -15,8 +15,6 @@ namespace RaftCluster.Node.Platform.Connections;
 /// 2. Those that were used, and have been idle for a second, the longest idle first.
 /// 3. The newest unused ones, once they are a second old.
 /// </remarks>
-/// <param name="max">The number of slots.</param>
-/// <param name="log">Gets a warning when all slots are taken.</param>
 internal sealed partial class ConnectionSlots(string port, int max, TimeProvider time, ILogger log)
 {
     /// <summary>
@@ -44,10 +42,8 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     /// <summary>Completed when a connection leaves, to wake the caller that waits for a slot.</summary>
     private TaskCompletionSource? _slotFreed;
 
-    /// <summary>The port's name.</summary>
     public string Port => port;
 
-    /// <summary>The number of slots.</summary>
     public int Max => max;
 
     /// <summary>The budget that each connection reserves its memory from; null for none.</summary>
@@ -68,13 +64,11 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     /// </summary>
     public long CrowdThreshold { get; init; } = long.MaxValue;
 
-    /// <summary>How many slots are taken.</summary>
     public int Taken => Volatile.Read(ref _taken);
 
     /// <summary>How many connections were closed to free a slot.</summary>
     public long Closed => Volatile.Read(ref _closed);
 
-    /// <summary>How many were rejected.</summary>
     public long Rejected => Volatile.Read(ref _rejected);
 
     /// <summary>

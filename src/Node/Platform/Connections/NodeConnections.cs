@@ -10,8 +10,6 @@ namespace RaftCluster.Node.Platform.Connections;
 internal sealed class NodeConnections
 {
     /// <summary>Creates the slots and the budgets.</summary>
-    /// <param name="limits">The numbers of slots.</param>
-    /// <param name="logging">Creates the logger that warns when all slots are taken.</param>
     /// <param name="plan">How the heap is divided; null for the default.</param>
     public NodeConnections(ConnectionLimits limits, ILoggerFactory logging, TimeProvider time, MemoryPlan? plan = null)
     {
@@ -30,10 +28,8 @@ internal sealed class NodeConnections
         Peers = new ConnectionSlots("peer", limits.Peers, time, log);
     }
 
-    /// <summary>The numbers of slots.</summary>
     public ConnectionLimits Limits { get; }
 
-    /// <summary>The node's budgets of memory and open files.</summary>
     public NodeBudgets Budgets { get; }
 
     /// <summary>The slots for clients.</summary>

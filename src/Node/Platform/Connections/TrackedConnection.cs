@@ -134,7 +134,6 @@ internal sealed class TrackedConnection(
         Requests++;
     }
 
-    /// <summary>Marks the end of a request.</summary>
     public void End()
     {
         Volatile.Write(ref _idleSince, time.GetTimestamp());

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Platform.Connections;
 /// <see cref="AddBody"/>), and pauses until <see cref="Reserve"/> succeeds. The requests subtract what they have read
 /// (<see cref="SetRead"/>), and the rest when they end (<see cref="Remove"/>). A stream is one request.
 /// </remarks>
-/// <param name="memory">The connection's reservation.</param>
 internal sealed class UnreadBytes(Reservation memory)
 {
     /// <summary>This many bytes need no reservation: the fixed charge for each connection covers them.</summary>

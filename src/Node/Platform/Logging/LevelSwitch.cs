@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Platform.Logging;
 /// Holds the minimum log level. SIGUSR1 switches a running node to debug, and the next one switches it back. That
 /// avoids a restart, after which the problem may be gone.
 /// </summary>
-/// <param name="configured">The level from the options.</param>
 internal sealed partial class LevelSwitch(LogLevel configured)
     : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
 {
@@ -40,7 +39,6 @@ internal sealed partial class LevelSwitch(LogLevel configured)
     private LogLevel Level => _isDetailed ? LogLevel.Debug : configured;
 
     /// <summary>Registers the signal handler.</summary>
-    /// <param name="log">Gets a message at each switch.</param>
     /// <returns>The registration; null if the system has no such signal.</returns>
     public IDisposable? Listen(ILogger log) =>
         !OperatingSystem.IsLinux()

@@ -1,6 +1,5 @@
 namespace RaftCluster.Node.Platform.Logging;
 
-/// <summary>The names of the log levels in the output.</summary>
 internal static class LevelText
 {
     public static string Of(LogLevel level) =>

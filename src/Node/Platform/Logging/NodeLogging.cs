@@ -12,7 +12,6 @@ internal static class NodeLogging
     /// Creates the logger factory by hand, because a dependency injection container would take a tenth of the node's
     /// startup time.
     /// </summary>
-    /// <param name="levels">The minimum log level.</param>
     /// <param name="additional">An additional provider for the same messages; null for none.</param>
     public static ILoggerFactory Create(
         NodeOptions options,

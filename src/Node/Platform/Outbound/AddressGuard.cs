@@ -4,15 +4,12 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Platform.Outbound;
 
-/// <summary>Finds the addresses of a name.</summary>
 internal delegate Task<IPAddress[]> NameResolver(string name, CancellationToken cancellation);
 
 /// <summary>
 /// Connects to a host that a user named, such as a webhook's receiver or an issuer. It checks the host's addresses and
 /// connects to exactly those, because a second DNS lookup could return others.
 /// </summary>
-/// <param name="allowed">What the node's option allows.</param>
-/// <param name="resolve">Finds the addresses of a name.</param>
 internal sealed class AddressGuard(HostAllowList allowed, NameResolver resolve)
 {
     /// <summary>How long one of several addresses may take to accept, before the next is tried.</summary>

@@ -12,7 +12,6 @@ internal abstract class RpcMethod
     /// <summary>Whether it reads or writes rows. Such calls count as the node's load.</summary>
     public bool AccessesRows => Name.StartsWith("KV/", StringComparison.Ordinal) && Name != "KV/Compact";
 
-    /// <summary>Whether it writes rows.</summary>
     public bool IsWrite => AccessesRows && Name is not ("KV/Range" or "KV/RangeStream");
 
     /// <summary>Whether its client, or the node, sends more than one message.</summary>

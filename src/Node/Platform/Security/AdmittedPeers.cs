@@ -16,10 +16,7 @@ internal sealed class AdmittedPeers
 
     /// <summary>Records a connection during its handshake.</summary>
     /// <param name="set">This node's own certificates.</param>
-    /// <param name="presented">The other end's certificate.</param>
     /// <param name="sent">The chain that came with it.</param>
-    /// <param name="isOpen">Whether the connection is still open.</param>
-    /// <param name="close">Ends it.</param>
     public void Add(CertificateSet set, X509Certificate presented, X509Chain? sent, Func<bool> isOpen, Action close)
     {
         // Copy the certificates, because they are disposed after the handshake. Add this node's own intermediate

@@ -22,7 +22,6 @@ internal sealed record CertificateChain(
 {
     /// <summary>Describes a chain.</summary>
     /// <param name="chain">The node's certificate, and the CAs above it as far as they are known.</param>
-    /// <param name="authorities">The trusted CAs.</param>
     public static CertificateChain Of(List<X509Certificate2> chain, X509Certificate2Collection authorities)
     {
         var first = chain.MinBy(certificate => certificate.NotAfter.ToUniversalTime())!;

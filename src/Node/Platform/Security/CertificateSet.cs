@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Platform.Security;
 /// <param name="Context">
 /// The certificate with its key and intermediate certificates, as TLS connections need them.
 /// </param>
-/// <param name="Authorities">The CAs.</param>
 /// <param name="Name">
 /// A DNS name that every node's certificate must have in addition to the node's own; null for none.
 /// </param>
@@ -27,7 +26,6 @@ internal sealed record CertificateSet(
     public CertificateChain Chain { get; } = ChainOf(Certificate, Authorities, [.. Context.IntermediateCertificates]);
 
     /// <summary>Parses the contents of the files.</summary>
-    /// <param name="files">The paths of the files.</param>
     /// <param name="contents">The bytes of the certificate file, the key file and the CA file, in order.</param>
     /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
     public static CertificateSet Read(TlsOptions files, byte[][] contents)
@@ -89,13 +87,10 @@ internal sealed record CertificateSet(
     }
 
     /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
-    /// <param name="intermediates">The intermediate certificates.</param>
     public X509ChainStatus[] StatusOf(X509Certificate2 certificate, X509Certificate2Collection? intermediates) =>
         StatusOf(certificate, Authorities, [.. intermediates ?? []]);
 
     /// <summary>The errors of a certificate's chain to the given CAs; empty if it is trusted.</summary>
-    /// <param name="authorities">The CAs.</param>
-    /// <param name="intermediates">The intermediate certificates.</param>
     /// <param name="usage">The extended key usage that it must have, if it lists any; null for any usage.</param>
     public static X509ChainStatus[] StatusOf(
         X509Certificate2 certificate,

@@ -26,7 +26,6 @@ internal sealed class ClientAuthorities
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="isRequired">Whether a client without such a certificate is rejected at the handshake.</param>
-    /// <param name="log">Gets a warning if the file later becomes unusable.</param>
     /// <exception cref="InvalidDataException">The file's content is invalid.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
@@ -48,7 +47,6 @@ internal sealed class ClientAuthorities
     /// Identifies the client that presented a certificate. When the CAs are replaced, the result changes for open
     /// connections too.
     /// </summary>
-    /// <param name="presented">The certificate.</param>
     /// <param name="sent">The chain that was sent at the handshake; null in later calls.</param>
     public ClientIdentity Identify(X509Certificate2 presented, X509Chain? sent = null)
     {

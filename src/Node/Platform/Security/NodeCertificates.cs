@@ -57,7 +57,6 @@ internal sealed partial class NodeCertificates : IPeerProtection
     }
 
     /// <summary>Reads the files, and reads them again when they change.</summary>
-    /// <param name="options">The paths of the files.</param>
     /// <param name="log">
     /// Gets a warning if the files later become unusable. The previous certificates then stay in use.
     /// </param>
@@ -80,7 +79,6 @@ internal sealed partial class NodeCertificates : IPeerProtection
     /// <summary>The certificate that this node presents now.</summary>
     public X509Certificate2 Certificate => _files.Current.Certificate;
 
-    /// <summary>The chain of that certificate.</summary>
     public CertificateChain Chain => _files.Current.Chain;
 
     /// <summary>Why the files on disk are not in use; null if they are.</summary>

@@ -10,9 +10,7 @@ internal static class NodeKey
     /// <summary>
     /// Finds the key's certificate at any position in a collection, removes it, and returns it with the key attached.
     /// </summary>
-    /// <param name="files">The paths of the files.</param>
     /// <param name="certificates">The certificates of the certificate file. The intermediate ones remain in it.</param>
-    /// <param name="content">The content of the key file.</param>
     /// <exception cref="InvalidDataException">
     /// The file has no usable key, or the key of another certificate.
     /// </exception>

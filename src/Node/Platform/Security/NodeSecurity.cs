@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Platform.Security;
 /// <param name="Admins">The tokens that may do everything; null when clients need none.</param>
 internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens? Admins)
 {
-    /// <summary>No certificates and no tokens.</summary>
     public static NodeSecurity None { get; } = new(null, null);
 
     /// <summary>Reads the files that the options name.</summary>
@@ -57,8 +56,6 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
     }
 
     /// <summary>Configures a handler to authenticate other nodes by their certificates.</summary>
-    /// <param name="handler">The handler that connects to them.</param>
-    /// <param name="known">The members that this node knows.</param>
     public SocketsHttpHandler Secure(SocketsHttpHandler handler, Func<IEnumerable<Member>> known)
     {
         if (Certificates is not null)

@@ -19,7 +19,6 @@ internal sealed partial class PlaintextCallers(TimeProvider time, ILogger log)
     /// <summary>The timestamp of the last log line for each caller's address and port of this node.</summary>
     private readonly ConcurrentDictionary<(IPAddress Caller, int? LocalPort), long> _loggedAt = new();
 
-    /// <summary>Records a plaintext connection.</summary>
     public void Add(ConnectionContext connection)
     {
         if (connection.RemoteEndPoint is not IPEndPoint { Address: var address })

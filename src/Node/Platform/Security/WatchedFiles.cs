@@ -42,7 +42,6 @@ internal sealed partial class WatchedFiles<T>
     /// <param name="read">
     /// Parses their contents, or throws an <see cref="InvalidDataException"/> that names the file.
     /// </param>
-    /// <param name="log">Gets a warning if a change can't be used.</param>
     /// <param name="validateChange">
     /// Returns why the current value must not be replaced by a new one; null if it may.
     /// </param>

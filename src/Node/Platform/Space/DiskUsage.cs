@@ -27,6 +27,5 @@ public sealed record DiskUsage
     /// <summary>The folder <c>backups</c>.</summary>
     public long Backups { get; init; }
 
-    /// <summary>All else.</summary>
     public long Other { get; init; }
 }

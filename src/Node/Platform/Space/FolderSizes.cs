@@ -6,13 +6,11 @@ namespace RaftCluster.Node.Platform.Space;
 /// <summary>Measures a data folder, and attributes each subfolder to a kind in <see cref="DiskUsage"/>.</summary>
 internal static class FolderSizes
 {
-    /// <summary>The folder of the replica of the tables without a leader.</summary>
     public const string LeaderlessName = "leaderless";
 
     private const string BackupsName = "backups";
 
     /// <summary>Measures the folder. Files that disappear meanwhile count as zero.</summary>
-    /// <param name="data">The data folder.</param>
     /// <param name="rows">The name of the folder within it that holds the rows.</param>
     public static DiskUsage Of(string data, string rows)
     {

@@ -14,7 +14,6 @@ public interface IVolume
 public readonly record struct VolumeSpace(long Total, long Free);
 
 /// <summary>The disk that a folder of this machine is on.</summary>
-/// <param name="folder">The folder, as a full path.</param>
 public sealed class FolderVolume(string folder) : IVolume
 {
     // On Unix the folder itself is queried, so that a project quota applies too. On Windows its drive is.

@@ -41,11 +41,9 @@ public sealed partial class NodeSpace : IAsyncDisposable
     private long _usageAt;
 
     /// <summary>Starts polling.</summary>
-    /// <param name="node">The node's id.</param>
     /// <param name="folder">Its data folder, as a full path.</param>
     /// <param name="rows">The name of the folder in it that holds the rows now.</param>
     /// <param name="reserve">How many bytes are to stay free; null for <see cref="Reserve.Default"/>.</param>
-    /// <param name="volume">The disk it is on.</param>
     /// <param name="logger">Gets a message when the disk becomes low, and when it recovers.</param>
     public NodeSpace(
         string node,
@@ -69,10 +67,8 @@ public sealed partial class NodeSpace : IAsyncDisposable
         _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
     }
 
-    /// <summary>The node's id.</summary>
     public string Node { get; }
 
-    /// <summary>The data folder.</summary>
     public string Folder { get; }
 
     /// <summary>The disk space at the last poll.</summary>

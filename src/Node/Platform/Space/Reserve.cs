@@ -21,7 +21,6 @@ public static class Reserve
     public static long RecoveryThreshold(long reserve, long working) => reserve + working + (reserve / 8);
 
     /// <summary>Whether a disk is low.</summary>
-    /// <param name="wasLow">Whether it was low at the last check.</param>
     /// <param name="free">Its free bytes.</param>
     /// <param name="reserve">The bytes to keep free; 0 for none at all.</param>
     /// <param name="working">The additional bytes that the store needs temporarily, to rewrite its files.</param>

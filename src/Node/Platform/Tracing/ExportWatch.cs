@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Platform.Tracing;
 /// </summary>
 internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger log, TimeProvider time) : IDisposable
 {
-    /// <summary>The minimum interval between warnings.</summary>
     public static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
@@ -32,7 +31,6 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     public void Queued() => Interlocked.Increment(ref _queued);
 
     /// <summary>Records the result of sending a batch of spans from the queue.</summary>
-    /// <param name="count">How many.</param>
     /// <param name="arrived">Whether the collector has them.</param>
     public void Exported(long count, bool arrived)
     {

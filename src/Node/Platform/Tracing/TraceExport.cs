@@ -16,7 +16,6 @@ internal sealed class TraceExport : IDisposable
 {
     private const string Service = "raftcluster-node";
 
-    /// <summary>How long a stopping node waits for the last spans to be exported.</summary>
     private static readonly TimeSpan _stopTimeout = TimeSpan.FromSeconds(2);
 
     private readonly TracerProvider _provider;
@@ -29,8 +28,6 @@ internal sealed class TraceExport : IDisposable
     }
 
     /// <summary>Starts the export.</summary>
-    /// <param name="options">The node's options, with <see cref="NodeOptions.Otlp"/>.</param>
-    /// <param name="log">Gets warnings about failures.</param>
     public static TraceExport Start(NodeOptions options, ILogger log, TimeProvider time)
     {
         var otlp = options.Otlp!;

@@ -15,7 +15,6 @@ internal static class TraceVariables
     /// <summary>
     /// Applies the variables to an exporter. Invalid values are ignored, as OpenTelemetry's specification requires.
     /// </summary>
-    /// <param name="exporter">The exporter's options.</param>
     /// <param name="variable">The value of a variable; null when there is none.</param>
     public static void Apply(OtlpExporterOptions exporter, Func<string, string?> variable)
     {

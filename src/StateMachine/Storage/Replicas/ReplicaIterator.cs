@@ -22,8 +22,6 @@ internal sealed unsafe class ReplicaIterator : IDisposable
 
     /// <summary>Opens an iterator. Dispose it on the same thread, because it may hold a lock.</summary>
     /// <param name="folder">The store's folder, for error messages.</param>
-    /// <param name="database">The RocksDB database.</param>
-    /// <param name="family">The column family.</param>
     /// <param name="from">The first key.</param>
     /// <param name="to">The exclusive end; empty for no bound.</param>
     /// <param name="isLong">Whether this is a long background scan, which does not take the lock.</param>

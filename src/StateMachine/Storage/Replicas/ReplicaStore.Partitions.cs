@@ -24,11 +24,9 @@ public sealed partial class ReplicaStore
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
     /// <param name="ranges">For each partition, the inclusive start and the exclusive end, as storage keys.</param>
-    /// <param name="max">The maximum number of records.</param>
     /// <param name="maxBytes">
     /// The read stops after the record that brings the total bytes of keys and records to this limit.
     /// </param>
-    /// <param name="descending">Whether to begin at the end.</param>
     /// <param name="gaps">The known empty ranges, which save seeks. This read adds those that it finds.</param>
     public IReadOnlyList<StoredReplicaRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges,
@@ -83,7 +81,6 @@ public sealed partial class ReplicaStore
     /// </summary>
     /// <param name="iterator">The iterator that all partitions share.</param>
     /// <param name="unread">For each partition, the range of storage keys that is still to be read.</param>
-    /// <param name="descending">Whether to begin at the end.</param>
     /// <param name="gaps">The ranges that are known to be empty.</param>
     private sealed class PartitionMerge(
         ReplicaIterator iterator,

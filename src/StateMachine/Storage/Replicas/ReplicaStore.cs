@@ -64,7 +64,6 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>
-    /// <param name="options">The resources that it may use.</param>
     /// <exception cref="StorageException">
     /// The folder can't be used, is damaged, or a newer version of this code wrote it.
     /// </exception>
@@ -183,9 +182,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     /// <summary>Reads records in the order of their storage keys.</summary>
     /// <param name="from">The inclusive start.</param>
     /// <param name="to">The exclusive end; empty for no bound.</param>
-    /// <param name="max">The maximum number of records.</param>
     /// <param name="maxBytes">The approximate maximum of bytes. The first record is always returned.</param>
-    /// <param name="descending">Whether to begin at the end.</param>
     public IReadOnlyList<StoredReplicaRow> Read(
         ReadOnlySpan<byte> from,
         ReadOnlySpan<byte> to,
@@ -255,7 +252,6 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         return record.ToArray();
     }
 
-    /// <summary>Adds one change of an entry to the write batch.</summary>
     private void AddToBatch(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         switch (kind)
@@ -408,6 +404,4 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 }
 
 /// <summary>One row as a replica stores it.</summary>
-/// <param name="StorageKey">The storage key: see <see cref="StorageKeys"/>.</param>
-/// <param name="Record">The encoded record: see <see cref="ReplicaRecord"/>.</param>
 public readonly record struct StoredReplicaRow(byte[] StorageKey, byte[] Record);

@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <summary>An error from RocksDB, with RocksDB's message.</summary>
 internal sealed class RocksException : Exception
 {
     private RocksException(string message)

@@ -29,11 +29,9 @@ internal sealed unsafe class RocksFolder : IDisposable
     public ReadOnlySpan<nint> Families => _families;
 
     /// <summary>Opens a folder.</summary>
-    /// <param name="folder">Its path.</param>
     /// <param name="options">The database options, which the caller still owns.</param>
     /// <param name="names">The families. To open a folder for writing, all of its families must be named.</param>
     /// <param name="familyOptions">The options of each family, which the caller still owns.</param>
-    /// <param name="readOnly">Whether nothing may be written.</param>
     /// <exception cref="RocksException">It can't be opened.</exception>
     public static RocksFolder Open(
         string folder,
@@ -116,7 +114,6 @@ internal sealed unsafe class RocksFolder : IDisposable
     }
 
     /// <summary>Reads a RocksDB property of the database, or of one family.</summary>
-    /// <param name="property">The name of a property that RocksDB knows.</param>
     /// <param name="family">The family's handle; 0 for all together.</param>
     public string Property(string property, nint family = 0)
     {
@@ -184,7 +181,6 @@ internal sealed unsafe class RocksFolder : IDisposable
     }
 
     /// <summary>Rewrites the files of a family, and waits for that.</summary>
-    /// <param name="family">The family's handle.</param>
     /// <param name="isExclusive">Whether no other rewrite runs meanwhile.</param>
     /// <param name="first">The first key of the range to rewrite; empty for no bound.</param>
     /// <param name="last">The last one; empty for no bound.</param>

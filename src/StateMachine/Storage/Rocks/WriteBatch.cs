@@ -5,7 +5,6 @@ internal sealed unsafe class WriteBatch : IDisposable
 {
     private nint _handle;
 
-    /// <summary>Creates an empty batch.</summary>
     public WriteBatch() => _handle = RocksApi.rocksdb_writebatch_create();
 
     /// <summary>Creates a batch from the <see cref="Bytes"/> of another.</summary>
@@ -39,7 +38,6 @@ internal sealed unsafe class WriteBatch : IDisposable
         }
     }
 
-    /// <summary>Inserts or replaces a key in a column family.</summary>
     public void Put(nint family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         fixed (
@@ -58,7 +56,6 @@ internal sealed unsafe class WriteBatch : IDisposable
         }
     }
 
-    /// <summary>Deletes a key from a column family.</summary>
     public void Delete(nint family, ReadOnlySpan<byte> key)
     {
         fixed (byte* keyStart = key)

@@ -6,7 +6,6 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Backups;
 
-/// <summary>A file of a chain, with its header.</summary>
 internal sealed record ChainFile(BackupInput Input, BackupHeader Header);
 
 /// <summary>
@@ -20,7 +19,6 @@ internal sealed record ChainFile(BackupInput Input, BackupHeader Header);
 /// increment without those rows.
 /// </remarks>
 /// <param name="inputs">The files. Each continues the one before it.</param>
-/// <param name="target">Where to stop.</param>
 internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarget target)
 {
     /// <summary>How many files are opened early, so that a bucket's latency is not paid for each segment.</summary>
@@ -46,7 +44,6 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     /// </summary>
     public List<ChainFile> Backups { get; } = [];
 
-    /// <summary>How many segments were read.</summary>
     public int Segments { get; private set; }
 
     /// <summary>The header of the last file that was named, or else of the last that was read.</summary>

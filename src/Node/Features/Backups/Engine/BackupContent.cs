@@ -9,9 +9,7 @@ namespace RaftCluster.Node.Features.Backups;
 internal static class BackupContent
 {
     /// <summary>Writes a full backup.</summary>
-    /// <param name="writer">The output.</param>
     /// <param name="folder">The checkpoint's folder, with the files that the header lists.</param>
-    /// <param name="token">Ends it early.</param>
     /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
     /// <param name="verified">The check of the files. The backup gets its end only once that has passed.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
@@ -46,10 +44,8 @@ internal static class BackupContent
     }
 
     /// <summary>Writes an increment.</summary>
-    /// <param name="writer">The output.</param>
     /// <param name="header">The backup's header. Its base revision must be 0 or still in the view's history.</param>
     /// <param name="view">A view at the header's position.</param>
-    /// <param name="token">Ends it early.</param>
     /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteIncrementAsync(

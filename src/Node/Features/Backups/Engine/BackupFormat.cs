@@ -37,10 +37,8 @@ internal static class BackupFormat
 
     public const int HashBytes = 32;
 
-    /// <summary>The offset of the format, after the magic word.</summary>
     public const int FormatOffset = 8;
 
-    /// <summary>The offset of the header's length.</summary>
     public const int HeaderLengthOffset = FormatOffset + sizeof(int);
 
     /// <summary>The length of what precedes the header: the magic word, the format and the header's length.</summary>
@@ -60,13 +58,10 @@ internal static class BackupFormat
     public const byte CompressedPiece = 4;
     public const byte LeaderlessTime = 5;
 
-    /// <summary>The file extension of backups.</summary>
     public const string Suffix = ".raftbackup";
 
-    /// <summary>The file extension of segments.</summary>
     public const string SegmentSuffix = ".raftsegment";
 
-    /// <summary>What follows the extension of an encrypted file.</summary>
     public const string EncryptedSuffix = ".age";
 
     /// <summary>The suffix of a backup that is still being written.</summary>
@@ -90,6 +85,5 @@ internal static class BackupFormat
 /// <param name="exitCode">One of <see cref="ExitCode"/>: <see cref="ExitCode.Usage"/> when nothing is damaged.</param>
 internal class BackupException(string message, int exitCode = ExitCode.Corrupt) : Exception(message)
 {
-    /// <summary>The exit code for this error.</summary>
     public int ExitCode => exitCode;
 }

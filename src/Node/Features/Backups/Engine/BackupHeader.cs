@@ -30,7 +30,6 @@ internal sealed record BackupHeader
     /// <summary><see cref="Full"/>, <see cref="Increment"/> or <see cref="Segment"/>.</summary>
     public required string Kind { get; init; }
 
-    /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
     /// <summary>The cluster's id: 16 hexadecimal digits.</summary>
@@ -53,10 +52,8 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Branch { get; init; }
 
-    /// <summary>The node that made it.</summary>
     public required string Node { get; init; }
 
-    /// <summary>The product's version.</summary>
     public required string Product { get; init; }
 
     /// <summary>When it was made, by the node's clock.</summary>
@@ -134,7 +131,6 @@ internal sealed record BackupHeader
     [JsonIgnore]
     public bool AllowsNewParts => Writable.At(StateVersion).NewBackupParts;
 
-    /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
     public int Format =>
         this switch
@@ -149,7 +145,6 @@ internal sealed record BackupHeader
     [JsonIgnore]
     public bool IsIncrement => Kind is Increment or Segment;
 
-    /// <summary>Whether it is a segment.</summary>
     [JsonIgnore]
     public bool IsSegment => Kind == Segment;
 
@@ -177,7 +172,6 @@ internal sealed record BackupHeader
             StateHash = position.StateHash.ToString(),
         };
 
-    /// <summary>Serializes the header for the file.</summary>
     public byte[] ToJson() =>
         JsonSerializer.SerializeToUtf8Bytes(
             StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
@@ -236,14 +230,12 @@ internal sealed record BackupHeader
 }
 
 /// <summary>A member of the cluster that was backed up.</summary>
-/// <param name="Id">Its name.</param>
 /// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
 /// <param name="Url">The base URL of its HTTP API.</param>
 /// <param name="Peer">Where it listened for the other nodes.</param>
 internal sealed record BackupMember(string Id, string Role, string Url, string Peer);
 
 /// <summary>A file of the store.</summary>
-/// <param name="Name">Its name, without a folder.</param>
 /// <param name="Length">Its length in bytes.</param>
 internal sealed record BackupFile(string Name, long Length);
 

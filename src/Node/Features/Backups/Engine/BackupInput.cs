@@ -6,9 +6,7 @@ namespace RaftCluster.Node.Features.Backups;
 
 /// <summary>A backup to read: a local file or an object in a bucket, in clear or encrypted.</summary>
 /// <param name="Name">Its path or URL.</param>
-/// <param name="Bytes">Its length.</param>
 /// <param name="OpenStream">Opens its stored bytes.</param>
-/// <param name="Identities">The keys that may decrypt it.</param>
 internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStream, AgeIdentities Identities)
 {
     /// <summary>What the header must say, if the file was chosen by its name.</summary>
@@ -59,7 +57,6 @@ internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStr
         return reader;
     }
 
-    /// <summary>Reads only the header.</summary>
     public BackupHeader ReadHeader()
     {
         using var reader = Open();

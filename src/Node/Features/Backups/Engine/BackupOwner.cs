@@ -12,7 +12,6 @@ internal sealed record BackupOwner(string Cluster, string ClusterId, int Epoch, 
     /// <summary>The name of the history, under which a folder or bucket groups the files of all its nodes.</summary>
     public string History => $"{Cluster}-{ClusterId}-e{Epoch}";
 
-    /// <summary>The owner of a backup.</summary>
     public static BackupOwner Of(BackupHeader header) =>
         new(header.Cluster, header.ClusterId, header.Epoch, header.Node);
 }

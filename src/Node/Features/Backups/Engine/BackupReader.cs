@@ -39,13 +39,11 @@ internal sealed class BackupReader : IDisposable
         _name = name;
     }
 
-    /// <summary>The backup's header.</summary>
     public BackupHeader Header { get; private set; } = null!;
 
     /// <summary>How many bytes were read.</summary>
     public long Offset { get; private set; }
 
-    /// <summary>Whether the end was reached, and its checksum matched.</summary>
     public bool IsAtEnd { get; private set; }
 
     /// <summary>
@@ -60,8 +58,6 @@ internal sealed class BackupReader : IDisposable
     public static BackupReader Open(string path) => Open(BackupInput.OpenFile(path), path);
 
     /// <summary>Reads the header of a backup, and takes ownership of the stream.</summary>
-    /// <param name="source">The stream.</param>
-    /// <param name="name">The backup's name, for error messages.</param>
     public static BackupReader Open(Stream source, string name)
     {
         var reader = new BackupReader(source, name);
@@ -183,7 +179,6 @@ internal sealed class BackupReader : IDisposable
         return piece;
     }
 
-    /// <summary>Creates the error for damage at an offset.</summary>
     public BackupException DamageError(long at, string what) => new($"{_name} is damaged: byte {at}: {what}");
 
     public void Dispose()

@@ -26,7 +26,6 @@ internal sealed record BackupReport(string Folder, ArchivedFile? Newest, DateTim
 }
 
 /// <summary>The status of a node's segments.</summary>
-/// <param name="Every">The interval between them.</param>
 /// <param name="Time">The clock of <paramref name="CaughtUpAt"/>.</param>
 /// <param name="CaughtUpAt">The timestamp at which the archive last had everything; at first, the node's start.</param>
 internal sealed record SegmentReport(TimeSpan Every, TimeProvider Time, long CaughtUpAt)

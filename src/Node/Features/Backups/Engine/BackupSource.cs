@@ -28,7 +28,6 @@ public sealed class BackupSource(
     TimeProvider time
 ) : IDisposable
 {
-    /// <summary>The maximum number of concurrent backups.</summary>
     public const int MaxConcurrent = 2;
 
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
@@ -87,10 +86,8 @@ public sealed class BackupSource(
     /// </summary>
     public bool TryEnter() => _slots.Wait(0, CancellationToken.None);
 
-    /// <summary>Waits for a backup slot.</summary>
     public Task EnterAsync(CancellationToken token) => _slots.WaitAsync(token);
 
-    /// <summary>Releases a backup slot.</summary>
     public void Leave() => _slots.Release();
 
     public void Dispose() => _slots.Dispose();
@@ -133,7 +130,6 @@ public sealed class BackupSource(
         ?? throw new IOException($"the history since revision {since} was dropped");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
-    /// <param name="replicaOptions">How the rows of tables without a leader are gathered.</param>
     /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
     /// <exception cref="StorageException">The checkpoint failed.</exception>
     internal async Task<PreparedBackup> PrepareFullAsync(

@@ -28,7 +28,6 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     private readonly byte[] _chunk = new byte[ChunkBytes];
     private BackupHeader? _header;
 
-    /// <summary>How many bytes were written.</summary>
     public long Written { get; private set; }
 
     /// <summary>Writes the header. Must be called first.</summary>

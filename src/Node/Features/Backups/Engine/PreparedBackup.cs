@@ -13,7 +13,6 @@ internal sealed class PreparedBackup(
 {
     private volatile BackupWriter? _writer;
 
-    /// <summary>The backup's header.</summary>
     public BackupHeader Header => header;
 
     /// <summary>The default name of its file.</summary>

@@ -3,11 +3,9 @@ namespace RaftCluster.Node.Features.Backups;
 /// <summary>
 /// A temporary file with the rows of tables without a leader, for a backup of format 2. Disposing it deletes the file.
 /// </summary>
-/// <param name="Path">Where it is.</param>
 /// <param name="Length">Its length in bytes.</param>
 internal sealed record ReplicasFile(string Path, long Length) : IDisposable
 {
-    /// <summary>The file's name in a backup.</summary>
     public const string Name = "leaderless.rows";
 
     /// <summary>

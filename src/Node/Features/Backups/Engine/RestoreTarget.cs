@@ -4,7 +4,6 @@ using RaftCluster.Node.Features.Backups.Archive;
 namespace RaftCluster.Node.Features.Backups;
 
 /// <summary>Where a restore stops. The default is the newest revision.</summary>
-/// <param name="Revision">The last revision to restore.</param>
 /// <param name="Time">The restore stops at the last revision that is not later than this.</param>
 internal readonly record struct RestoreTarget(long? Revision = null, DateTimeOffset? Time = null)
 {

@@ -14,7 +14,6 @@ internal static class SendBackup
     private const string Since = "since";
     private const string Digest = "Content-Digest";
 
-    /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if (

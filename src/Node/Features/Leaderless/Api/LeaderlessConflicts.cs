@@ -13,7 +13,6 @@ internal static class LeaderlessConflicts
 {
     /// <summary>Lists the rows that have an open conflict in any replica that responds.</summary>
     /// <param name="start">The first key; null to start at the beginning.</param>
-    /// <param name="max">The maximum number of rows.</param>
     public static async ValueTask<IReadOnlyList<ConflictView>> ListAsync(
         RequestContext request,
         Table table,

@@ -25,8 +25,6 @@ internal static class OverlappingRead
     /// The read quorum (r) without this class, and whether it is sloppy: satisfied with fewer replicas if others are
     /// down.
     /// </param>
-    /// <param name="read">Reads a row or a page.</param>
-    /// <param name="outcomeOf">Finds the error in a result.</param>
     /// <param name="mayWeaken">Whether a fallback is possible, because the response's headers are not sent yet.</param>
     public static async ValueTask<T> RunAsync<T>(
         RequestContext request,

@@ -11,7 +11,6 @@ internal sealed record ReplicaRowFound(Table Table, RowOutcome.Found Outcome) : 
 /// </summary>
 internal sealed record ReplicaRowWritten(string Table, string? Key, RowOutcome.Written Outcome) : Result;
 
-/// <summary>A row was removed from the replicas.</summary>
 internal sealed record ReplicaRowRemoved(RowOutcome.Removed Outcome) : Result;
 
 /// <summary>The first page of a range, read from the replicas.</summary>
@@ -36,5 +35,4 @@ internal sealed record HoldersFound(int Partition, PartitionLayout Layout, strin
 /// <summary>Rows of a backup were stored on their replicas.</summary>
 internal sealed record RowsLoaded(int Count) : Result;
 
-/// <summary>Moves of partitions are paused, or not.</summary>
 internal sealed record MovesPaused(bool IsPaused) : Result;

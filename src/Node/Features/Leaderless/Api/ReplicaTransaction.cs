@@ -26,7 +26,6 @@ internal static class ReplicaTransaction
 
     /// <summary>Runs the transaction, and responds in the same form as a table with a leader.</summary>
     /// <param name="table">What <see cref="TableOf"/> has found.</param>
-    /// <param name="input">The transaction.</param>
     /// <param name="body">The request's body, in case it is forwarded to an owner of the row.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     public static async ValueTask RunAsync(

@@ -106,7 +106,6 @@ internal static class RequestedQuorums
         return null;
     }
 
-    /// <summary>The most replicas that any row of a table has.</summary>
     public static int ReplicasOf(RequestContext request, Table table)
     {
         var node = request.Node.Get<LeaderlessNode>();

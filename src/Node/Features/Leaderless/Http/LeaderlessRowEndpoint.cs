@@ -25,7 +25,6 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </remarks>
 internal static class LeaderlessRowEndpoint
 {
-    /// <summary>Reads a row.</summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
         RowOptions options = default;
@@ -83,7 +82,6 @@ internal static class LeaderlessRowEndpoint
         }
     }
 
-    /// <summary>Removes a row.</summary>
     public static async ValueTask DeleteAsync(Call call, Table table)
     {
         RowOptions options = default;

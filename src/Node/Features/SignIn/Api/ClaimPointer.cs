@@ -5,11 +5,9 @@ using System.Text.Json;
 namespace RaftCluster.Node.Features.SignIn;
 
 /// <summary>Names a claim of a JWT by a JSON Pointer (RFC 6901). <c>sub</c> is short for <c>/sub</c>.</summary>
-/// <param name="Text">The pointer as it was written.</param>
 /// <param name="Segments">The names that lead to the claim, without escapes.</param>
 internal sealed record ClaimPointer(string Text, ImmutableArray<string> Segments)
 {
-    /// <summary>What a pointer looks like, for a message.</summary>
     public const string Form = "a name such as sub, or a JSON Pointer such as /realm/roles, with ~1 for a / in a name";
 
     /// <summary>The pointer to a claim at the top level.</summary>

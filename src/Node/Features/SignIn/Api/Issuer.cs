@@ -12,8 +12,6 @@ namespace RaftCluster.Node.Features.SignIn;
 /// <see cref="SystemTables.Issuers"/>. The row has the fetched keys, so all nodes accept the same JWTs, and a restart
 /// needs no provider.
 /// </summary>
-/// <param name="Definition">What the administrator specified.</param>
-/// <param name="Keys">The keys that verify its JWTs.</param>
 /// <param name="Error">Why the last fetch failed, or which keys were skipped; null if all is well.</param>
 /// <param name="Revision">The revision of its row; 0 before it is stored.</param>
 internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet Keys, string? Error, long Revision = 0)
@@ -21,10 +19,8 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
     /// <summary>The ids of the keys that the provider has withdrawn most recently, the newest first.</summary>
     public ImmutableArray<string> Withdrawn { get; init; } = [];
 
-    /// <summary>The error for an issuer that does not exist.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no issuer '{name}'", "name");
 
-    /// <summary>Parses a stored issuer.</summary>
     public static Issuer Read(Row row)
     {
         var json = JsonElement.Parse(row.Value.Span);
@@ -54,7 +50,6 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
         };
     }
 
-    /// <summary>Serializes the issuer for its row.</summary>
     public byte[] ToJson() =>
         JsonText.Write(json =>
         {

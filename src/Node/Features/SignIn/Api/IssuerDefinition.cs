@@ -44,10 +44,8 @@ internal sealed record IssuerDefinition(
     /// <summary>The members that only responses have. They are ignored, so that a response can be sent back.</summary>
     private static readonly string[] _readOnlyMembers = ["name", "keyIds", "error", "revision"];
 
-    /// <summary>The audiences that are accepted besides <see cref="Audience"/>.</summary>
     public ImmutableArray<string> OtherAudiences { get; init; } = [];
 
-    /// <summary>The claim that names a JWT's audience.</summary>
     public ClaimPointer AudienceClaim { get; init; } = ClaimPointer.Of("aud");
 
     /// <summary>What the header <c>typ</c> must be; null for any access token or ID token.</summary>

@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Features.SignIn;
 /// </param>
 internal sealed record IssuerSnapshot(long Index, ImmutableArray<Issuer> All, IReadOnlySet<string> TokenNames)
 {
-    /// <summary>Finds an issuer by its name.</summary>
     public Issuer? Named(string name)
     {
         // Each request with a JWT comes here, and a lambda would allocate.
@@ -28,7 +27,6 @@ internal sealed record IssuerSnapshot(long Index, ImmutableArray<Issuer> All, IR
         return null;
     }
 
-    /// <summary>Finds the issuer of JWTs with this <c>iss</c>.</summary>
     public Issuer? OfIss(string? iss) => All.FirstOrDefault(issuer => issuer.Definition.Iss == iss);
 }
 
@@ -37,7 +35,6 @@ internal sealed record IssuerSnapshot(long Index, ImmutableArray<Issuer> All, IR
 /// </summary>
 internal sealed class IssuerDirectory(IStateMachine store)
 {
-    /// <summary>The maximum number of issuers.</summary>
     public const int MaxIssuers = 64;
 
     private readonly Lock _gate = new();

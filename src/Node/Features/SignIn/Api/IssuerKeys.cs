@@ -16,11 +16,8 @@ namespace RaftCluster.Node.Features.SignIn;
 /// Anybody can cause the last one, so it goes through <see cref="RefreshThrottledAsync"/>. On a follower, it calls the
 /// leader, which handles that in <see cref="ServeAsync"/>.
 /// </remarks>
-/// <param name="consensus">The consensus layer.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
-/// <param name="fetcher">Fetches keys.</param>
 /// <param name="callLeader">Requests a throttled refresh of an issuer, and returns whether that succeeded.</param>
-/// <param name="stopping">Cancelled when the node stops.</param>
 internal sealed class IssuerKeys(
     IConsensus consensus,
     ReadGate gate,
@@ -63,11 +60,9 @@ internal sealed class IssuerKeys(
     public FairQueue<string> Definitions { get; } = new(capacity: 1);
 
     /// <summary>Fetches an issuer's keys now, on the leader.</summary>
-    /// <param name="timeout">How long the provider may take.</param>
     /// <param name="acceptsEmpty">
     /// Whether an empty list from the provider removes all keys. Only an administrator's refresh sets this.
     /// </param>
-    /// <param name="cancellation">Ends the attempt.</param>
     /// <returns>The issuer, or why it could not be refreshed; null if this node does not lead.</returns>
     public async ValueTask<Result?> RefreshAsync(
         string name,

@@ -13,7 +13,6 @@ internal sealed class IssuerLookup(string name) : Lookup
             : new Result.Rejected(Issuer.Absent(name) with { Revision = revision });
 }
 
-/// <summary>Lists all issuers.</summary>
 internal sealed class IssuerListing : Lookup
 {
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>

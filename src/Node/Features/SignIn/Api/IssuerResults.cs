@@ -8,5 +8,4 @@ internal sealed record IssuerFound(long Revision, Issuer Issuer) : Result;
 /// <summary>An issuer was defined. Its version is 1 if its name is new.</summary>
 internal sealed record IssuerDefined(long Version, Issuer Issuer) : Result;
 
-/// <summary>All issuers.</summary>
 internal sealed record IssuersListed(long Revision, IReadOnlyList<Issuer> Items) : Result;

@@ -7,10 +7,8 @@ namespace RaftCluster.Node.Features.SignIn;
 
 /// <summary>A rule of an issuer (an identity provider): the right that a JWT with certain claims gets.</summary>
 /// <param name="On">The rows that the right is limited to, such as <c>notes/{sub}/</c>; empty for all rows.</param>
-/// <param name="When">The conditions that the JWT must meet.</param>
 internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On, ImmutableArray<ClaimCondition> When)
 {
-    /// <summary>The maximum number of items in <c>on</c>.</summary>
     public const int MaxTemplates = 64;
 
     private static readonly string[] _optionMembers = ["encode", "leases", "limits", "maxBytes"];
@@ -36,7 +34,6 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
     /// </summary>
     public bool HasOptions { get; init; }
 
-    /// <summary>Whether a JWT meets all of its conditions.</summary>
     public bool Matches(JsonElement claims) => When.All(condition => condition.IsMetBy(claims));
 
     public static ValidationError? Parse(JsonElement json, out IssuerRule rule)

@@ -7,10 +7,8 @@ using Microsoft.IdentityModel.Tokens;
 namespace RaftCluster.Node.Features.SignIn;
 
 /// <summary>A parsed JWT (RFC 7519). Nothing in it can be trusted before <see cref="IsSignedBy"/> says so.</summary>
-/// <param name="Text">The JWT as it was sent.</param>
 internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
 {
-    /// <summary>The maximum length of a JWT.</summary>
     public const int MaxLength = 16 << 10;
 
     private const int MaxQuotedLength = 100;

@@ -29,7 +29,6 @@ internal readonly record struct JwtVerdict(Caller? Caller, Problem? Problem)
 /// <param name="cluster">Provides the clock by which JWTs expire.</param>
 internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster)
 {
-    /// <summary>The maximum number of cached JWTs.</summary>
     public const int MaxCached = 10_000;
 
     /// <summary>The maximum length of <c>sub</c>, as in OpenID Connect.</summary>
@@ -52,7 +51,6 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     private volatile Rejected? _lastRejected;
 
     /// <summary>Checks a token that <see cref="Jwt.LooksLikeOne"/>.</summary>
-    /// <param name="token">The JWT.</param>
     /// <param name="grace">How long after its expiry it is accepted.</param>
     public JwtVerdict Check(ReadOnlySpan<char> token, TimeSpan grace = default)
     {

@@ -12,14 +12,12 @@ namespace RaftCluster.Node.Features.SignIn;
 /// </remarks>
 internal static class JwtRights
 {
-    /// <summary>The maximum number of scopes of one JWT.</summary>
     public const int MaxScopes = 1024;
 
     private const int MaxNotes = 64;
 
     /// <summary>Builds the caller. One without rights is still identified, so that it can be told why.</summary>
     /// <param name="claims">The JWT's claims, which were verified.</param>
-    /// <param name="expires">When the JWT expires.</param>
     public static Caller CallerOf(Issuer issuer, JsonElement claims, DateTimeOffset expires)
     {
         var name = $"{issuer.Name}:{claims.Text("sub")}";

@@ -30,7 +30,6 @@ internal readonly record struct FetchedKeys(KeySet? Keys, string? Failure)
 /// <param name="allowed">The hosts from which keys may be fetched.</param>
 internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
 {
-    /// <summary>The maximum length of a provider's response.</summary>
     public const int MaxResponseLength = 256 << 10;
 
     private readonly AddressGuard _guard = new(allowed, Dns.GetHostAddressesAsync);

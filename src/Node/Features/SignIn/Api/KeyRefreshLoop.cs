@@ -9,13 +9,11 @@ namespace RaftCluster.Node.Features.SignIn;
 /// </summary>
 internal sealed class KeyRefreshLoop : IAsyncDisposable
 {
-    /// <summary>The time between two rounds.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMinutes(10);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    /// <summary>Starts the background loop.</summary>
     public KeyRefreshLoop(NodeServices node) =>
         _running = WhileLeading.RunAsync(
             "keys of issuers",

@@ -11,7 +11,6 @@ namespace RaftCluster.Node.Features.SignIn;
 /// <param name="Id">Its <c>kid</c>; null if it has none.</param>
 /// <param name="Algorithms">The algorithms that it may be used with.</param>
 /// <param name="Key">The key, for the library.</param>
-/// <param name="Json">The key as it was given.</param>
 internal sealed record SigningKey(string? Id, ImmutableArray<string> Algorithms, SecurityKey Key, JsonElement Json);
 
 /// <summary>The usable keys of a JWKS (RFC 7517). Other keys are skipped, so that they don't spoil the set.</summary>
@@ -19,7 +18,6 @@ internal sealed record SigningKey(string? Id, ImmutableArray<string> Algorithms,
 /// <param name="Error">Which keys were skipped and why, or that there is no key; otherwise null.</param>
 internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
 {
-    /// <summary>The maximum number of keys of an issuer.</summary>
     public const int MaxKeys = 32;
 
     private const int MinRsaBits = 2048;

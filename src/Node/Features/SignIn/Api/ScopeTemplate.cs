@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.SignIn;
 /// as <c>notes/{sub}/</c>. A separator, / or #, follows each placeholder, and no value may contain one. So two
 /// different values never give overlapping scopes.
 /// </summary>
-/// <param name="Text">The template as it was written.</param>
 /// <param name="Literals">The texts before, between and after the placeholders.</param>
 /// <param name="Claims">The claims of the placeholders.</param>
 internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literals, ImmutableArray<ClaimPointer> Claims)
@@ -69,7 +68,6 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
     }
 
     /// <summary>The scopes for a JWT: one for each combination of its claims' usable values.</summary>
-    /// <param name="max">How many combinations are built at most.</param>
     /// <param name="ignored">Gets a note for each value that gives no scope.</param>
     /// <param name="encodes">Whether integers count, and separators in a value are percent-encoded.</param>
     public List<Scope> Expand(JsonElement claims, int max, ICollection<string> ignored, bool encodes = false)

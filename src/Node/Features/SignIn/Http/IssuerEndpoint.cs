@@ -10,10 +10,8 @@ namespace RaftCluster.Node.Features.SignIn;
 /// </summary>
 internal static class IssuerEndpoint
 {
-    /// <summary>The prefix of the paths that name an issuer.</summary>
     public const string Root = "/v1/issuers/";
 
-    /// <summary>The maximum length of a definition.</summary>
     public const int MaxBodyLength = 256 << 10;
 
     private const string RefreshSuffix = "/refresh";

@@ -67,7 +67,6 @@ internal sealed partial class HomeWrite
     /// Translates the request's lease. Each site has its own lease for a row's <c>ttl</c>, and a client names it to
     /// keep that TTL. Only this lease has a counterpart at the home: the one that the same version is on there.
     /// </summary>
-    /// <param name="site">The home.</param>
     /// <param name="homeCondition">The request's <c>If-Match</c>, already translated.</param>
     private async ValueTask<(long Lease, Problem? Rejection)> TranslateLeaseAsync(
         SiteRow site,

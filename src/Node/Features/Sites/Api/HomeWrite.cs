@@ -22,7 +22,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// <param name="request">
 /// The request. Its rights must be checked already, because the home sees only this site's token.
 /// </param>
-/// <param name="route">Which site writes the rows.</param>
 /// <param name="channel">Sends the request and writes the response.</param>
 /// <param name="isSingleRow">Whether the request is for one row rather than a transaction.</param>
 internal sealed partial class HomeWrite(RequestContext request, HomeRoute route, IHomeChannel channel, bool isSingleRow)
@@ -215,7 +214,6 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     }
 
     /// <summary>Sends the write to its home, with the condition and the lease translated, and responds.</summary>
-    /// <param name="site">The home.</param>
     /// <param name="isRetry">Whether an earlier attempt may have been sent.</param>
     private async ValueTask WriteAtHomeAsync(SiteRow site, bool isRetry, Deadline deadline)
     {

@@ -36,13 +36,11 @@ internal interface IHomeChannel
     ValueTask RelayAsync(HomeReply reply);
 
     /// <summary>Responds to a write that has been replicated back to this site.</summary>
-    /// <param name="reply">The home's response.</param>
     /// <param name="revision">The revision that the write has here.</param>
     /// <param name="row">The row as it is here; null for none.</param>
     ValueTask RespondToWriteAsync(HomeReply reply, long revision, Row? row);
 }
 
-/// <summary>The outcome of a request to another site.</summary>
 internal enum HomeOutcome
 {
     /// <summary>The site did not get it, or did not accept this site's token.</summary>
@@ -51,7 +49,6 @@ internal enum HomeOutcome
     /// <summary>The site may have got it, and no response came.</summary>
     Unanswered,
 
-    /// <summary>The site performed the request.</summary>
     Done,
 
     /// <summary>The site has no such row.</summary>
@@ -60,7 +57,6 @@ internal enum HomeOutcome
     /// <summary>The condition does not hold there.</summary>
     Unmet,
 
-    /// <summary>The site is not the row's home.</summary>
     NotHome,
 
     /// <summary>The site has the idempotency key stored for a different request.</summary>
@@ -69,12 +65,10 @@ internal enum HomeOutcome
     /// <summary>The site can't decide it now.</summary>
     Unavailable,
 
-    /// <summary>Any other response.</summary>
     Other,
 }
 
 /// <summary>Another site's response. Each protocol derives from it to keep what it needs to relay.</summary>
-/// <param name="Outcome">The outcome of the request.</param>
 /// <param name="Why">The outcome in words, to follow the site's name in an error message.</param>
 internal record HomeReply(HomeOutcome Outcome, string Why)
 {

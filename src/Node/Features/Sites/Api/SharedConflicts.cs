@@ -19,7 +19,6 @@ internal static class SharedConflicts
     /// <summary>
     /// Reads a page of conflicts. A full page ends with an item that has only a key: the start of the next page.
     /// </summary>
-    /// <param name="rows">A read view.</param>
     /// <param name="start">The first key; null to start at the beginning.</param>
     /// <param name="max">The maximum number of items, including that last one; at least 2.</param>
     public static IReadOnlyList<ConflictView> Read(IRowReader rows, Table table, byte[]? start, int max)
@@ -64,8 +63,6 @@ internal static class SharedConflicts
     }
 
     /// <summary>Reads the live versions of one row, and the context that a write needs to replace them.</summary>
-    /// <param name="rows">A read view.</param>
-    /// <param name="sites">The names of the sites.</param>
     /// <param name="lost">
     /// The versions that lost, which are listed after the live ones; null when a single row is requested.
     /// </param>

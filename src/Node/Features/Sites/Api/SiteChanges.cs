@@ -45,7 +45,6 @@ internal sealed class SiteChanges(
     private byte Format => Math.Min(accepted.Format, PageFormats.OfNode(request.Node.Options.StateVersion));
 
     /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
-    /// <param name="revision">The revision to read at.</param>
     /// <param name="after">The bookmark of the previous page; empty for the first page.</param>
     /// <param name="isDigest">Whether to send only the hash, for a comparison, which needs no lost versions.</param>
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)

@@ -8,7 +8,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// The write that removes another site, and so ends the link to it. It deletes the site's row, the separate row that
 /// may list the tables copied from it, and the chunks that its link has staged.
 /// </summary>
-/// <param name="name">The site.</param>
 internal sealed class SiteRemoval(string name)
     : PlainWrite(
         EntryCodec.EncodeTransaction(
@@ -32,7 +31,6 @@ internal sealed class SiteRemoval(string name)
             _ => throw Expect.Unhandled(outcome),
         };
 
-    /// <summary>The error for an unknown site.</summary>
     public static Problem Absent(string name) =>
         new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
 

@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// The write behind <c>raftctl site name</c> and <c>raftctl site add</c>. It gives this cluster its name among the
 /// sites (clusters that share tables), or registers another site's addresses, from which the leader then pulls changes.
 /// </summary>
-/// <param name="name">The site.</param>
 /// <param name="urls">The HTTP APIs of its nodes; none for this cluster's own name.</param>
 internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 {

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// changes. From it, the requesting site creates the table, or updates its own definition.
 /// </summary>
 /// <param name="Definition">Its stored definition.</param>
-/// <param name="Revision">The revision of that definition.</param>
 /// <param name="CopiedRequesterBase">
 /// Tells the requesting site whether replication of this table in the opposite direction has started. Each time a site
 /// starts to share a table, it draws an id for that, called the base. If A requests a page from B, this is the base of

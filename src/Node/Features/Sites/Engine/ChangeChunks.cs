@@ -50,7 +50,6 @@ internal sealed class ChangeChunks(long maxBytes)
     public long Bytes => _openChunk.WrittenCount + _endedChunks.Sum(static chunk => (long)chunk.Changes.Length);
 
     /// <summary>Adds a change of a row, and counts the size of the local row that it replaces.</summary>
-    /// <param name="rows">The local rows.</param>
     /// <param name="record">The change's decoded record: the row's key and versions.</param>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {
@@ -71,7 +70,6 @@ internal sealed class ChangeChunks(long maxBytes)
         _openChunkWeight += change.Record.Length;
     }
 
-    /// <summary>Ends the current chunk if it is full.</summary>
     public void EndChunkIfFull()
     {
         if (_openChunkSize >= maxBytes)

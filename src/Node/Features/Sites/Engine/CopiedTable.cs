@@ -14,7 +14,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// for B has an entry with <c>LocalBase</c> A1 and <c>RemoteBase</c> B1.
 /// </para>
 /// </summary>
-/// <param name="Table">Its name.</param>
 /// <param name="LocalBase">
 /// The base of its sharing at this site; 0 if the table is no longer followed.
 /// </param>

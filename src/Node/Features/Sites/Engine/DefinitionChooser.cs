@@ -26,14 +26,10 @@ internal sealed class DefinitionChooser(LocalSite local)
         StringComparer.Ordinal
     );
 
-    /// <summary>Makes the next page compare all definitions again.</summary>
     public void ClearCache() => _settled.Clear();
 
     /// <summary>Returns the definition to store here; null if the current one stays.</summary>
     /// <param name="localTable">The table here; null for none.</param>
-    /// <param name="remote">Its definition at the other site.</param>
-    /// <param name="self">This site.</param>
-    /// <param name="head">The head of the other site's page.</param>
     /// <param name="isJoining">
     /// Whether the local table is newly shared, and the other site's table is already shared with further sites.
     /// </param>
@@ -251,10 +247,8 @@ internal sealed class DefinitionChooser(LocalSite local)
         string RemoteSite
     )
     {
-        /// <summary>The owner according to the local definition.</summary>
         public string LocalOwner => Local.Sites[0];
 
-        /// <summary>The owner according to the remote definition.</summary>
         public string RemoteOwner => Remote.Sites[0];
 
         public bool HaveSameOwner => LocalOwner == RemoteOwner;

@@ -226,7 +226,6 @@ internal sealed class Departures(LocalSite local)
     /// The only method for the sending side. It builds <c>LeftTables</c> for the head of a page to another site: the
     /// tables that this site has copied from there, and no longer shares; null for none.
     /// </summary>
-    /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>
     /// <param name="findTable">Finds a local table; null if it was dropped.</param>
     public static ImmutableArray<LeftTable>? FindLeft(

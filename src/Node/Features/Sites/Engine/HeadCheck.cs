@@ -15,9 +15,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
     private readonly SiteRollbackDetector _localRollback = new(local);
 
     /// <summary>Handles a rollback, a departure from a table, a restore, a compaction or an upgrade.</summary>
-    /// <param name="self">This site.</param>
     /// <param name="storedOther">What this site has stored about the other one.</param>
-    /// <param name="head">What the other site reports now.</param>
     /// <returns>
     /// Whether it has written something. The link must then drop this page, and continue from the new state.
     /// </returns>

@@ -33,7 +33,6 @@ internal static partial class IncomingChanges
     /// <summary>Reads and validates one change of a row.</summary>
     /// <param name="table">Its table, as it is defined here.</param>
     /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
-    /// <param name="rows">A read view.</param>
     /// <exception cref="LinkException">It can't be a row of that table, or its time is too far ahead.</exception>
     public static SharedRecord ParseAndValidate(in SiteChange change, Table table, long now, IRowReader rows)
     {

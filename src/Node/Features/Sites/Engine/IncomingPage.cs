@@ -11,8 +11,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// now, because no node could apply it once it is in the local log. A large page arrives in pieces.
 /// <see cref="PageApplier"/> passes each to <see cref="AddAsync"/>, and proposes the collected <see cref="Chunks"/>.
 /// </summary>
-/// <param name="local">This cluster.</param>
-/// <param name="self">This site.</param>
 /// <param name="followed">The tables whose initial copy is complete. The changes of others are skipped.</param>
 /// <param name="deltas">Expands the page's deltas; null if the link has requested whole rows.</param>
 internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTable> followed, DeltaExpander? deltas)
@@ -42,7 +40,6 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// </summary>
     public bool HasPending => _pending.Count > 0;
 
-    /// <summary>How many transactions have arrived.</summary>
     public int TransactionCount { get; private set; }
 
     /// <summary>

@@ -44,7 +44,6 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
     }
 
     /// <summary>Runs or resumes the initial copy of tables.</summary>
-    /// <param name="hasFollowedTables">Whether the link already follows other tables.</param>
     /// <param name="head">The head of the other site's latest page, with its newest revision.</param>
     /// <param name="problem">Why some other table can't be replicated, to show in the status; null for none.</param>
     /// <returns>

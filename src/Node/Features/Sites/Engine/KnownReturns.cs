@@ -21,7 +21,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// <param name="Revision">The row's revision; 0 if there is none.</param>
 internal sealed record KnownReturns(ImmutableArray<OriginReturn> All, long Revision)
 {
-    /// <summary>How many returns to one origin are kept.</summary>
     public const int MaxPerOrigin = 64;
 
     /// <summary>The limit for all origins together. Only origins that have long ended can fill it.</summary>

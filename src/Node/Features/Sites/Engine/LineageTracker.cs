@@ -24,7 +24,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// <item>Both are established: they are unrelated, and stay apart.</item>
 /// </list>
 /// </remarks>
-/// <param name="local">This cluster.</param>
 internal sealed class LineageTracker(LocalSite local)
 {
     /// <summary>Takes the place of a base when no sharing was copied.</summary>
@@ -44,11 +43,9 @@ internal sealed class LineageTracker(LocalSite local)
 
     /// <summary>Decides whether another site's table may merge with the local one, before its initial copy.</summary>
     /// <param name="advertised">What the other site advertises about it.</param>
-    /// <param name="remoteDefinition">Its definition there.</param>
     /// <param name="localDefinition">Its definition here; null for none.</param>
     /// <param name="copy">The record of an earlier copy under that name; null for none.</param>
     /// <param name="site">The local row about the other site.</param>
-    /// <param name="self">This site's name.</param>
     /// <returns>
     /// <c>Rejection</c> is why the tables must not merge now, or null. <c>IsJoining</c> is true if the local table is
     /// new, and the other one has already merged with further sharings. The local table then adopts the other's owner:
@@ -214,8 +211,6 @@ internal sealed class LineageTracker(LocalSite local)
 
     /// <summary>Why two tables must stay apart; null if they may merge.</summary>
     /// <param name="advertised">What the other site advertises about its table.</param>
-    /// <param name="localLineage">The lineage at this site.</param>
-    /// <param name="remoteLineage">The lineage at the other site.</param>
     /// <param name="copiedRemoteBase">The other site's sharing that this site has copied.</param>
     private static string? FindReasonToStayApart(
         AdvertisedTable advertised,

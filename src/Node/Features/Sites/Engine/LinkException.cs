@@ -42,11 +42,8 @@ internal enum LinkReason
 }
 
 /// <summary>The link to another site can't continue now. The link reports the reason and retries.</summary>
-/// <param name="reason">The reason, as a code.</param>
-/// <param name="message">The reason, as a sentence about the other site.</param>
 internal sealed class LinkException(LinkReason reason, string message) : Exception(message)
 {
-    /// <summary>The reason, as a code.</summary>
     public LinkReason Reason => reason;
 
     /// <summary>Converts any exception from a link's work.</summary>

@@ -13,7 +13,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// together with its memory, as in a snapshot of a virtual machine, stays on the same one.
 /// </para>
 /// </summary>
-/// <param name="Revision">A transaction's revision.</param>
 /// <param name="Time">Its time, in microseconds since 1970.</param>
 /// <param name="Timeline">
 /// The id of its timeline; null for none. Its JSON name is short, because each write of a link stores it.

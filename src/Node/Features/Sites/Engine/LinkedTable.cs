@@ -7,8 +7,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// A table that this site and another one share, and on whose definition they agree, so that it can be replicated.
 /// <see cref="DefinitionSync"/> makes these from each response of the other site.
 /// </summary>
-/// <param name="Local">The table in this cluster.</param>
-/// <param name="RemoteDefinition">Its definition at the other site.</param>
 /// <param name="Advertised">Everything that the other site advertised about it.</param>
 internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, AdvertisedTable Advertised)
 {

@@ -17,10 +17,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// a format that keeps it from members of releases which would apply it wrongly. A write that does not succeed throws a
 /// <see cref="LinkException"/>, and its caller tries again later.
 /// </remarks>
-/// <param name="Consensus">Proposes the received changes.</param>
-/// <param name="Store">The rows.</param>
-/// <param name="Definitions">Finds tables.</param>
-/// <param name="Time">The node's clock.</param>
 /// <param name="CheckDiskSpace">
 /// Returns why the disks lack space for an encoded transaction and its weight, an estimate of the bytes that applying
 /// it needs; null if they have the space.

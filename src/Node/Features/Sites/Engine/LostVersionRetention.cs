@@ -12,8 +12,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// conflict have not lost, and are never removed. While the disks stay low, it also removes the lost versions that are
 /// older than the retained history, because nothing else could free their space.
 /// </summary>
-/// <param name="consensus">Proposes the removals.</param>
-/// <param name="time">Schedules the checks.</param>
 internal sealed class LostVersionRetention(IProposer consensus, IStateMachine store, TimeProvider time)
 {
     private const int VersionsPerBatch = 1000;
@@ -42,7 +40,6 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     /// <summary>The maximum number of lost versions for each table.</summary>
     public long MaxVersions { get; init; } = 100_000;
 
-    /// <summary>How long a lost version is retained.</summary>
     public TimeSpan MaxAge { get; init; } = TimeSpan.FromDays(30);
 
     /// <summary>

@@ -19,7 +19,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// the second run seem to replace the writes 91 to 100, which nobody has read. Those are now stranded: a merge would
 /// discard them. If the disks with revision 100 start again, they learn that from the return that B has stored.
 /// </remarks>
-/// <param name="Origin">The usual origin.</param>
 /// <param name="Before">The site's last position before that start. Its time is 0 if it was compacted.</param>
 /// <param name="Time">When it returned, in microseconds since 1970.</param>
 internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time)
@@ -50,7 +49,6 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
     /// <see cref="SiteRollbackDetector"/> suspends the links, so that an operator can save those rows.
     /// </summary>
     /// <param name="rows">This site's rows, caught up.</param>
-    /// <param name="definitions">Finds tables.</param>
     /// <param name="confirmed">The last revision that all other sites are known to have from this run.</param>
     /// <param name="mayHideEarlier">
     /// Whether <see cref="KnownReturns"/> may have dropped earlier returns. One of those may have started from any

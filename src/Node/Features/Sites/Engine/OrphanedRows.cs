@@ -19,7 +19,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// after that lease has ended, and so gets a proxy lease at A. A expires it at once.
 /// </para>
 /// </summary>
-/// <param name="local">This cluster.</param>
 /// <param name="log">Warned before rows of another site's clients expire.</param>
 internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 {
@@ -155,7 +154,6 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     private static partial void LogOrphans(ILogger log, int count);
 
     /// <summary>A proxy lease with orphaned rows.</summary>
-    /// <param name="Lease">Its id.</param>
     /// <param name="Created">The revision that created it, which tells it from a later lease with the same id.</param>
     /// <param name="LeaseSite">The hash of the name of the site that has the client's lease.</param>
     /// <param name="Grace">How long the rows stay; zero if the client's lease is known to have ended.</param>

@@ -33,13 +33,11 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     private static readonly TimeSpan _minStoreInterval = SiteClient.LongPollTime / 2;
 
     /// <summary>Reads the rest of a page, applies its changes, and advances the link's position.</summary>
-    /// <param name="self">This site.</param>
     /// <param name="site">The local row about the other site, which has the stored position.</param>
     /// <param name="page">The head, and the first changes.</param>
     /// <param name="body">Streams the remaining changes.</param>
     /// <param name="followed">The tables whose changes are applied. Those of other tables are skipped.</param>
     /// <param name="deltas">Expands the page's deltas; null if it was requested with whole rows.</param>
-    /// <param name="stop">Cancels the reads and writes.</param>
     /// <returns>How many transactions the page had.</returns>
     public async Task<int> ApplyAsync(
         OwnSite self,

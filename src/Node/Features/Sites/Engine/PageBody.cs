@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// complete transactions, and one of them can be larger than the node's memory.
 /// </summary>
 /// <param name="maxBytes">The approximate length of a chunk.</param>
-/// <param name="time">Measures the idle timeout.</param>
 internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
 {
     /// <summary>The buffer starts at no more than this size, whatever length the response declares.</summary>
@@ -26,14 +25,12 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
     private Stream _body = Stream.Null;
     private TimeSpan _idleTimeout;
 
-    /// <summary>Whether all changes were read.</summary>
     public bool IsAtEnd { get; private set; }
 
     /// <summary>Reads only the head, so that the link can act on it while the changes are on their way.</summary>
     /// <param name="response">The response, which it disposes.</param>
     /// <param name="format">The newest page format that this site accepts.</param>
     /// <param name="idleTimeout">How long the connection may be idle.</param>
-    /// <param name="stop">Cancels the read.</param>
     public async Task<SitePage> ReadHeadAsync(
         HttpResponseMessage response,
         byte format,

@@ -77,7 +77,6 @@ internal static class PageFormats
     /// The newest format that all these sites accept. A site that has never responded counts as accepting only the
     /// first, and so does this cluster if it is not a site yet.
     /// </summary>
-    /// <param name="rows">A read view.</param>
     /// <param name="sites">The sites of a table, with this one or without.</param>
     public static byte OfAll(IRowReader rows, IEnumerable<string> sites) =>
         OwnSite.Read(rows) is { } self

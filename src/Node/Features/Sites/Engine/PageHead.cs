@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// has applied the changes.
 /// </summary>
 /// <param name="Site">Its name, its ids, and the newest page format that it accepts.</param>
-/// <param name="Version">The version of its program.</param>
 /// <param name="Clock">Its clock, in microseconds since 1970.</param>
 /// <param name="Time">The time of its log: none of its later writes has an earlier stamp.</param>
 /// <param name="Revision">Its newest revision.</param>

@@ -19,7 +19,6 @@ internal sealed class RemoteDefinitions
     /// </summary>
     public int CachedCount => _cache.Count;
 
-    /// <summary>Discards the cached definitions.</summary>
     public void ClearCache() => _cache.Clear();
 
     /// <summary>Returns a table's definition: the same instance as before while its text is unchanged.</summary>

@@ -23,7 +23,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// A1 (<see cref="EndedOrigins"/>). That entry is folded: it moves to the table's vector.
 /// </para>
 /// </summary>
-/// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
 /// Returns another site's state (the head of its response) as of the last time that all its changes had arrived here;
 /// null if they never have.

@@ -42,7 +42,6 @@ internal static class SharingChange
     /// note serves only operators: an implied end may be an accident, so they are warned of it for a day.
     /// </summary>
     /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="after">The new definition.</param>
     /// <param name="now">The time, in microseconds since 1970.</param>
     /// <param name="isImplied">Whether a request omits <c>sites</c>. One that states them confirms the end.</param>
     /// <param name="forcedAt">The current revision if the change is forced, for <see cref="ResumeRule"/>.</param>
@@ -134,9 +133,7 @@ internal static class SharingChange
     /// Keeps the columns' merge rules in a definition whose sharing ends, because devices' uploads and a later sharing
     /// merge by them. Any other definition is returned unchanged.
     /// </summary>
-    /// <param name="rows">A read view.</param>
     /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="after">The new definition.</param>
     public static TableDefinition RetainMergeRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
         var endsSharing = before is { Sites.IsEmpty: false } && after.Sites.IsEmpty;
@@ -170,7 +167,6 @@ internal static class SharingChange
     }
 
     /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
-    /// <param name="rows">A read view.</param>
     /// <param name="currentTable">The current table; null for a new one.</param>
     /// <param name="isForced">Whether an operator overrides the checks, as when another site is lost.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>

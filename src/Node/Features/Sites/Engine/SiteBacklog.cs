@@ -21,7 +21,6 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
     /// 100, the revisions 101 and 102 store positions, and 103 to 105 write rows. The backlog is 3 revisions, and as
     /// old as 103.
     /// </remarks>
-    /// <param name="rows">A read view.</param>
     /// <param name="shared">The tables that are shared with the site.</param>
     /// <param name="confirmed">The last revision that the site has.</param>
     /// <param name="now">The cluster's clock, in microseconds since 1970.</param>

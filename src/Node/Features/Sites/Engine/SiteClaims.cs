@@ -32,9 +32,6 @@ internal enum ClaimVerdict
 /// accepted, because a network that is cut in one direction must not stop replication in the other.
 /// </para>
 /// </remarks>
-/// <param name="local">This cluster.</param>
-/// <param name="client">Sends requests to other sites.</param>
-/// <param name="stop">Ends the inquiries.</param>
 internal sealed class SiteClaims(LocalSite local, SiteClient client, CancellationToken stop)
 {
     private const int MaxInquiries = 64;

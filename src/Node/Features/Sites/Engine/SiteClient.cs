@@ -12,7 +12,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// The HTTP client for requests to other sites. It adds the token and certificate that they require, and remembers
 /// which addresses have failed.
 /// </summary>
-/// <param name="time">Measures timeouts.</param>
 internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>How long a site holds a request open while it has no changes.</summary>
@@ -74,7 +73,6 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     }
 
     /// <summary>Requests a page from a site: one response with its state (the head) and some changes.</summary>
-    /// <param name="self">This cluster.</param>
     /// <param name="url">One of its nodes.</param>
     /// <param name="query">The query string that selects the page.</param>
     /// <param name="options">What else the page may have.</param>

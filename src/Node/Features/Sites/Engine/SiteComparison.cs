@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// revision 500, and should already have every one of them. Later writes at B don't count as differences. The
 /// link keeps applying changes between two steps, so each page is read at the position that it has reached by then.
 /// </remarks>
-/// <param name="local">This cluster.</param>
-/// <param name="round">The comparison's number.</param>
 /// <param name="repaired">How many rows an earlier comparison had repaired when this one replaced it.</param>
 /// <param name="startRevision">The other site's newest revision when the comparison started.</param>
 internal sealed class SiteComparison(LocalSite local, long round, long repaired, long startRevision)
@@ -41,7 +39,6 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// </summary>
     private SiteChange? _forgottenTombstones;
 
-    /// <summary>What it has found so far.</summary>
     public ComparedRows Findings { get; private set; } = new(round, Repaired: repaired);
 
     /// <summary>
@@ -55,12 +52,10 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// Compares the next page, or stores the result in the site's row if none is left. <c>ComparisonRounds</c> calls it
     /// once between two pages of the log, if <see cref="IsReady"/> holds.
     /// </summary>
-    /// <param name="self">This site.</param>
     /// <param name="site">The local row about the other site, which has the link's position.</param>
     /// <param name="head">The other site's latest head.</param>
     /// <param name="tables">The tables that the link follows.</param>
     /// <param name="fetch">Requests a page from the site.</param>
-    /// <param name="stop">Cancels the step.</param>
     /// <returns>Whether the comparison has ended.</returns>
     public async Task<bool> StepAsync(
         OwnSite self,

@@ -52,7 +52,6 @@ internal sealed class SiteLink
 
     private int _failuresInRow;
 
-    /// <param name="name">The other site.</param>
     public SiteLink(string name, LocalSite local, SiteClient client, ComparisonSchedule schedule, ILogger log)
     {
         (_name, _local) = (name, local);

@@ -55,7 +55,6 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         };
 
     /// <summary>Parses a page. Its changes are sliced off, and not parsed.</summary>
-    /// <param name="page">The bytes.</param>
     /// <param name="accepted">The newest format that this site accepts.</param>
     /// <exception cref="LinkException">The page is malformed, or in a newer format.</exception>
     /// <exception cref="JsonException">Its head can't be read.</exception>

@@ -57,9 +57,6 @@ internal sealed partial class SitePageBuilder
     /// <summary>How much shorter the buffered changes are because some of them are deltas.</summary>
     private long _savedBytes;
 
-    /// <param name="rows">A read view.</param>
-    /// <param name="definitions">Finds tables.</param>
-    /// <param name="self">This cluster.</param>
     /// <param name="requester">The local row about the requesting site: how far this site has replicated it.</param>
     /// <param name="requesterId">The id that the requesting site has sent with its request.</param>
     public SitePageBuilder(
@@ -133,10 +130,8 @@ internal sealed partial class SitePageBuilder
             ? new TablePageReader(_rows, table, revision, this).Read(after, withLost)
             : null;
 
-    /// <param name="self">This site.</param>
     /// <param name="pulled">How far this site has replicated the requester: the direction opposite to the page.</param>
     /// <param name="sharedWithOthersOnly">The tables that this site shares, but not with the requester.</param>
-    /// <param name="definitions">Finds tables.</param>
     private PageHead BuildHead(
         OwnSite self,
         SiteRow pulled,
@@ -217,7 +212,6 @@ internal sealed partial class SitePageBuilder
     public SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = RequiredFormat };
 
     /// <summary>Adds a record to the page, in the form that the requesting site's page format allows.</summary>
-    /// <param name="kind">The kind of the change.</param>
     /// <param name="previous">The row's previous record, if a delta against it may be sent instead.</param>
     public void Add(SiteChangeKind kind, Table table, SharedRecord record, Row? previous = null)
     {

@@ -69,8 +69,6 @@ internal sealed class SiteProgress
     /// The sending side of relayed positions: how far this site has replicated third sites, to report to the site that
     /// pulls its changes (<see cref="PageHead.Relayed"/>). Null if no table has a third site.
     /// </summary>
-    /// <param name="requester">The site that pulls the changes.</param>
-    /// <param name="rows">This site's rows.</param>
     /// <param name="tables">The tables that this site shares with the requester.</param>
     public static ImmutableArray<SitePosition>? RelayedTo(string requester, IRowReader rows, ICollection<Table> tables)
     {

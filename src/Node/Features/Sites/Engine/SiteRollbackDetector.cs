@@ -27,7 +27,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// 90. The next page from B confirms revision 100, which A does not have, or has written anew since. So A takes a new
 /// id. The link at B then discards its position, and copies the tables of A again.
 /// </remarks>
-/// <param name="local">This cluster.</param>
 internal sealed class SiteRollbackDetector(LocalSite local)
 {
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(10);

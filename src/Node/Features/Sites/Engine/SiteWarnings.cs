@@ -6,7 +6,6 @@ namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>A risk to the rows of shared tables, for operators.</summary>
 /// <param name="Kind">The risk as a code, for metrics.</param>
-/// <param name="Site">The site that causes it.</param>
 /// <param name="Text">The risk, and what to do.</param>
 internal sealed record SiteWarning(string Kind, string Site, string Text);
 
@@ -15,10 +14,8 @@ internal sealed record SiteWarning(string Kind, string Site, string Text);
 /// site runs an old version, the time of its log is ahead of its clock, or a copy of it runs. Two are past events: this
 /// site was rolled back, or another site had compacted changes before they arrived here, which is called a gap.
 /// </summary>
-/// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
 /// <param name="period">How long a warning about a past event lasts, unless an operator dismisses it.</param>
-/// <param name="log">Where a new risk is logged.</param>
 internal sealed partial class SiteWarnings(
     LocalSite local,
     Func<string, LinkState?> linkOf,

@@ -7,7 +7,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// The tables that one of two sites shares with the other, and that the periodic comparison of their rows had to leave
 /// out.
 /// </summary>
-/// <param name="Count">How many there are.</param>
 /// <param name="First">
 /// The first ones by name. Every replication response repeats them, so only a few are listed.
 /// </param>
@@ -16,10 +15,6 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
     private const int MaxNamed = 10;
 
     /// <summary>Finds the shared tables that a comparison has left out; null when there is none.</summary>
-    /// <param name="local">This cluster.</param>
-    /// <param name="self">This site.</param>
-    /// <param name="head">The other site's latest head.</param>
-    /// <param name="compared">The tables that were compared.</param>
     public static SkippedTables? Find(LocalSite local, OwnSite self, PageHead head, List<LinkedTable> compared)
     {
         using var rows = local.Store.Read();
@@ -49,6 +44,5 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
 }
 
 /// <summary>A table that a comparison left out.</summary>
-/// <param name="Table">Its name.</param>
 /// <param name="Why">The reason, worded so that it is true at both sites.</param>
 internal sealed record SkippedTable(string Table, string Why);

@@ -26,7 +26,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// through the <see cref="Stage"/>s once after its start.
 /// </para>
 /// </remarks>
-/// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
 /// <param name="blocksHomes">
 /// The option <c>--strict-homes</c>. After a complete restart, it blocks writes to the rows whose home this site is

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// <see cref="SystemTables.Staged"/>, without any effect, until the entry with the last chunk applies them all.
 /// Otherwise readers would see a part of the transaction.
 /// </summary>
-/// <param name="Count">How many chunks are staged.</param>
 /// <param name="Weight">
 /// An estimate of the disk space that the list needs: the bytes of its changes so far, plus those of the rows that they
 /// replace.
@@ -20,14 +19,12 @@ internal readonly record struct StagedChunks(int Count, long Weight)
     /// <summary>The maximum bytes of changes in one entry.</summary>
     public const int MaxChunkBytes = 4 << 20;
 
-    /// <summary>The prefix of the keys of a site's chunks.</summary>
     public static byte[] PrefixOf(string site) => Encoding.UTF8.GetBytes($"{site}/");
 
     /// <summary>Removes the chunks that a link has staged.</summary>
     public static Operation Drop(string site) =>
         new Operation.DeleteRange(SystemTables.Staged, PrefixOf(site), KeyRange.Prefix(PrefixOf(site)).End);
 
-    /// <summary>Whether a link has staged chunks.</summary>
     public static bool ExistFor(IRowReader rows, string site) =>
         rows.SizeOf(SystemTables.Staged).Rows > 0
         && rows.Range(SystemTables.Staged, KeyRange.Prefix(PrefixOf(site)), rows.Position.Revision).Any();

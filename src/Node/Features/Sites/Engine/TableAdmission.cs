@@ -30,12 +30,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// A's lineage still has A1 and B1 in <c>Merged</c>.
 /// </para>
 /// </summary>
-/// <param name="local">This cluster.</param>
 internal sealed class TableAdmission(LocalSite local)
 {
     /// <summary>Why the local table may not join the other one now; null if it may.</summary>
-    /// <param name="pair">The two tables.</param>
-    /// <param name="self">This site's name.</param>
     public string? Reject(TablePair pair, string self)
     {
         if (HasJoinedAlready(pair))
@@ -195,12 +192,7 @@ internal sealed class TableAdmission(LocalSite local)
 }
 
 /// <summary>A local table, and the table of the same name that another site shares.</summary>
-/// <param name="RemoteSite">The other site.</param>
-/// <param name="Advertised">What it advertises about its table.</param>
 /// <param name="LocalDefinition">The definition at this site; null for none.</param>
-/// <param name="RemoteDefinition">The definition at the other site.</param>
-/// <param name="LocalLineage">The lineage at this site.</param>
-/// <param name="RemoteLineage">The lineage at the other site.</param>
 internal sealed record TablePair(
     string RemoteSite,
     AdvertisedTable Advertised,

@@ -125,7 +125,6 @@ internal sealed record TableLineage(
         FormerSharings.Select(static former => former.Base).Intersect(other.Sharings()).Any();
 
     /// <summary>Whether this site has left the other's table, and was not added again.</summary>
-    /// <param name="other">The table at the other site.</param>
     /// <param name="copiedByOther">
     /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
     /// </param>

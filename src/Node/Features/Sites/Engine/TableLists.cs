@@ -24,9 +24,7 @@ internal sealed class TableLists
     public TableList? LastListOf(string site) => _last.GetValueOrDefault(site);
 
     /// <summary>On the sender: removes from a head what the requesting site already has.</summary>
-    /// <param name="site">The requesting site.</param>
     /// <param name="cachedByReceiver">The id of the list that it has.</param>
-    /// <param name="head">The complete head.</param>
     public PageHead ToDelta(string site, ulong cachedByReceiver, PageHead head)
     {
         var last = LastListOf(site);
@@ -63,9 +61,7 @@ internal sealed class TableLists
     }
 
     /// <summary>On the receiver: restores what a head leaves out.</summary>
-    /// <param name="site">The responding site.</param>
     /// <param name="cachedByReceiver">The list whose id was sent in the request; null for none.</param>
-    /// <param name="head">The head as it was received.</param>
     /// <exception cref="LinkException">The head is a delta, but no list is cached.</exception>
     public PageHead FromDelta(string site, TableList? cachedByReceiver, PageHead head)
     {
@@ -131,7 +127,6 @@ internal sealed class TableLists
 /// <summary>The part of a head that describes tables.</summary>
 /// <param name="Id">Distinguishes it from the other lists of its site.</param>
 /// <param name="Tables">The tables that are shared with the receiver.</param>
-/// <param name="SharedWithOthersOnly">The tables that are shared only with other sites.</param>
 internal sealed record TableList(
     ulong Id,
     ImmutableArray<AdvertisedTable> Tables,

@@ -17,7 +17,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// and marks the table as copied. The link then follows the changes of B from revision 501.
 /// </para>
 /// </remarks>
-/// <param name="local">This cluster.</param>
 /// <param name="sourceId">The other site's id.</param>
 /// <param name="revision">The other site's revision at which the tables are read.</param>
 /// <param name="copies">
@@ -104,7 +103,6 @@ internal sealed class TableTransfer(
     /// <param name="site">This cluster's row about the other site, which has the link's position.</param>
     /// <param name="tables">The tables as they are defined now.</param>
     /// <param name="fetch">Requests a page from the other site, given the query string.</param>
-    /// <param name="stop">Cancels the copy.</param>
     public async Task RunAsync(
         SiteRow site,
         IReadOnlyList<LinkedTable> tables,

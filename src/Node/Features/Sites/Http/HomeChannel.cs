@@ -21,8 +21,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// </para>
 /// </summary>
 /// <param name="row">Its row; null for a transaction or a batch.</param>
-/// <param name="body">The body to send.</param>
-/// <param name="serveLocally">Serves the request in this cluster.</param>
 internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<ValueTask> serveLocally) : IHomeChannel
 {
     // Each reply of another site joins the client's session, because even a rejection tells of rows that may not have

@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// The parsed HTTP response of another cluster (site) to a request that <see cref="HomeChannel"/> has forwarded there.
 /// That site is the home of the request's rows: the only one that may write them.
 /// </summary>
-/// <param name="Outcome">The outcome of the request.</param>
 /// <param name="Why">The outcome in words, for error messages.</param>
 internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome, string Why) : HomeReply(Outcome, Why)
 {

@@ -24,7 +24,6 @@ internal static class SiteFeed
 {
     private const int MaxBookmarkLength = 2048;
 
-    /// <summary>Serves the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
         var copy = call.Query.Take("copy");

@@ -15,7 +15,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal static class SiteList
 {
-    /// <summary>Serves the request.</summary>
     public static ValueTask RespondAsync(Call call) =>
         call.Query.RejectUnknown() is { } problem ? call.RejectAsync(problem) : SiteListing.RunAsync(call);
 

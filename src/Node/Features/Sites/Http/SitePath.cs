@@ -8,13 +8,10 @@ namespace RaftCluster.Node.Features.Sites;
 /// <summary>The paths of the requests about sites: other clusters that share tables with this one.</summary>
 internal static class SitePath
 {
-    /// <summary>The prefix of all paths that name a site.</summary>
     public const string Root = "/v1/sites/";
 
-    /// <summary>The suffix of the path from which another site pulls changes.</summary>
     public const string Changes = "/changes";
 
-    /// <summary>The suffix of the path that starts a comparison.</summary>
     public const string Compare = "/compare";
 
     public const string Failover = "/failover";

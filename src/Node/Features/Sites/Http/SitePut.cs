@@ -16,7 +16,6 @@ internal static class SitePut
     private const int MaxBodyBytes = 64 << 10;
     public const int MaxUrls = 16;
 
-    /// <summary>Serves the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
         if ((SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } invalidTarget)
@@ -113,7 +112,6 @@ internal static class SitePut
 /// <summary><c>DELETE /v1/sites/{name}</c>: stops replicating from that site. The tables stay as they are.</summary>
 internal static class SiteDelete
 {
-    /// <summary>Serves the request.</summary>
     public static ValueTask RespondAsync(Call call) =>
         (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
             ? call.RejectAsync(problem)

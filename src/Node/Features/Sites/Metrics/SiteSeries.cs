@@ -62,6 +62,5 @@ internal static class SiteSeries
         "kind"
     );
 
-    /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;
 }

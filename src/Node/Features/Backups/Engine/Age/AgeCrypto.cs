@@ -13,7 +13,6 @@ internal static class AgeCrypto
     /// <summary>The length of X25519 keys, derived keys and the header's MAC.</summary>
     public const int KeyBytes = 32;
 
-    /// <summary>The length of a file key.</summary>
     public const int FileKeyBytes = 16;
 
     /// <summary>The length of the random nonce between the header and the first chunk.</summary>
@@ -27,7 +26,6 @@ internal static class AgeCrypto
 
     private const int NonceBytes = 12;
 
-    /// <summary>Computes the public key of a private key.</summary>
     public static byte[] PublicKey(byte[] privateKey)
     {
         var publicKey = new byte[KeyBytes];

@@ -10,7 +10,6 @@ internal sealed class AgeIdentities
     /// <summary>No keys: only clear files can be read.</summary>
     public static AgeIdentities None { get; } = new([]);
 
-    /// <summary>How many keys there are.</summary>
     public int Count => _keys.Length;
 
     /// <summary>Reads files as <c>age-keygen</c> writes them. Each may have several keys.</summary>

@@ -56,9 +56,6 @@ internal sealed class AgeReadStream : Stream
     private static ReadOnlySpan<byte> ArmorMagic => "-----BEGIN AGE"u8;
 
     /// <summary>Recognises the format by the first line, and takes ownership of the stream.</summary>
-    /// <param name="source">The file.</param>
-    /// <param name="name">The file's name, for error messages.</param>
-    /// <param name="identities">The private keys to try.</param>
     /// <exception cref="AgeNoKeyException">The file is encrypted, and no key fits.</exception>
     /// <exception cref="AgeDamagedException">The header is damaged. Reads throw this for a damaged chunk.</exception>
     public static AgeReadStream Open(Stream source, string name, AgeIdentities identities)

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Features.Backups.Age;
 /// <summary>The public keys that a file is encrypted to. The private key of any one of them opens it.</summary>
 internal sealed class AgeRecipients
 {
-    /// <summary>The most keys that a file may list.</summary>
     public const int MaxKeys = 16;
 
     private AgeRecipients(byte[][] keys)

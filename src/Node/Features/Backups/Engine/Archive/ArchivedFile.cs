@@ -26,7 +26,6 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// <param name="CreatedAt">When it was made, rounded down to a millisecond.</param>
 /// <param name="Since">The revision that it builds on; null for a full backup.</param>
 /// <param name="Revision">The revision that it reaches.</param>
-/// <param name="Bytes">Its length.</param>
 internal sealed partial record ArchivedFile(
     string Folder,
     string History,
@@ -67,10 +66,8 @@ internal sealed partial record ArchivedFile(
             ? epoch
             : 0;
 
-    /// <summary>Whether it is a full backup.</summary>
     public bool IsFull => Kind == BackupHeader.Full;
 
-    /// <summary>Whether it is a segment.</summary>
     public bool IsSegment => Kind == BackupHeader.Segment;
 
     /// <summary>Whether its name says that it is encrypted.</summary>
@@ -126,10 +123,8 @@ internal sealed partial record ArchivedFile(
         long Number(string group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);
     }
 
-    /// <summary>Whether a folder's name is that of a history.</summary>
     public static bool IsHistoryName(string name) => HistoryPattern().IsMatch(name);
 
-    /// <summary>Sorts files by <see cref="Order"/>.</summary>
     public static List<ArchivedFile> InOrder(IEnumerable<ArchivedFile> files)
     {
         List<ArchivedFile> sorted = [.. files];

@@ -3,8 +3,6 @@ using System.Globalization;
 namespace RaftCluster.Node.Features.Backups.Archive;
 
 /// <summary>Revisions that can be restored: those of a full backup and the files that follow without a gap.</summary>
-/// <param name="From">The first revision.</param>
-/// <param name="To">The last revision.</param>
 /// <param name="FromTime">The earliest time that can be restored.</param>
 /// <param name="ToTime">The latest one.</param>
 internal sealed record RestorableRange(long From, long To, DateTimeOffset FromTime, DateTimeOffset ToTime)
@@ -65,7 +63,6 @@ internal sealed class ArchivedHistory
         }
     }
 
-    /// <summary>The history's name.</summary>
     public string Name { get; }
 
     /// <summary>The epoch, which each restore or recovery raises by one. The history must have a file.</summary>
@@ -106,7 +103,6 @@ internal sealed class ArchivedHistory
         );
 
     /// <summary>Chooses a full backup, and the files that lead from it to a target.</summary>
-    /// <param name="target">Where the restore stops.</param>
     /// <param name="mayStartFrom">
     /// Whether the restore may start from a full backup, because that has no write after the target. For a target time,
     /// the caller must read the header: the name has the time of the node's clock, but writes have that of the
@@ -224,11 +220,9 @@ internal sealed class ArchivedHistory
         return corrected.Count == 0 ? this : new(Name, _files.Select(file => corrected.GetValueOrDefault(file, file)));
     }
 
-    /// <summary>The same history without some files.</summary>
     public ArchivedHistory Without(Func<ArchivedFile, bool> isLeftOut) =>
         new(Name, _files.Where(file => !isLeftOut(file)), _earliestTimeOf);
 
-    /// <summary>The error for a target that the files don't reach.</summary>
     public BackupException Unreachable(RestoreTarget target)
     {
         var reached = Ranges.LastOrDefault()?.To;

@@ -45,7 +45,6 @@ internal enum FileVerdict
 /// </remarks>
 internal sealed class BackupJournal(string dataFolder)
 {
-    /// <summary>The name of the file.</summary>
     public const string FileName = "backup-journal";
 
     /// <summary>

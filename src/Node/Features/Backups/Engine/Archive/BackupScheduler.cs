@@ -56,7 +56,6 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    // The backups that have failed in a row.
     private int _failedBackups;
 
     // The timestamp of the last listing.
@@ -343,7 +342,6 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         }
     }
 
-    /// <summary>The time until the next backup is due.</summary>
     private TimeSpan TimeUntilNext()
     {
         // The age is null without a backup, and negative if the clock was set back. In both cases one is due at once.

@@ -26,10 +26,7 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// foreign files, the node refuses to write there. In a plain folder it starts again with a full backup.
 /// </para>
 /// </remarks>
-/// <param name="source">Has the node's name and its revision.</param>
-/// <param name="store">The folder or bucket.</param>
 /// <param name="schedule">Says whether the store is an archive, and whether it is encrypted.</param>
-/// <param name="journal">Remembers each decision across restarts.</param>
 /// <param name="consensus">Has the history id.</param>
 internal sealed partial class FileOwnership(
     BackupSource source,

@@ -23,9 +23,7 @@ internal interface IBackupStore : IDisposable
     IAsyncEnumerable<ArchivedFile> ListAsync(string? history, ListingStart? start, CancellationToken token);
 
     /// <summary>Stores a file, which becomes visible only after its last byte.</summary>
-    /// <param name="address">From <see cref="AddressOf"/>.</param>
     /// <param name="expectedBytes">An estimate of its length; 0 if there is none.</param>
-    /// <param name="write">Writes the content, asynchronously.</param>
     /// <returns>Its length.</returns>
     Task<long> WriteAsync(string address, long expectedBytes, Func<Stream, Task> write, CancellationToken token);
 

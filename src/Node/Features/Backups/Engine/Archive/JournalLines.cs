@@ -21,7 +21,6 @@ internal static class JournalLines
     private const int MaxLineLength = 4096;
 
     /// <summary>Passes on the lines in their order, and returns how many it has left out.</summary>
-    /// <param name="path">The journal.</param>
     /// <param name="keep">How many of the newest segments of each node and verdict are passed on.</param>
     /// <param name="read">
     /// Gets each line that stays. A segment with a <c>Length</c> line always stays, because only that line can show
@@ -85,7 +84,6 @@ internal static class JournalLines
     /// <summary>
     /// The sort key of a line's segment, as in <see cref="ArchivedFile.Order"/>; null unless the line names a segment.
     /// </summary>
-    /// <param name="line">The line.</param>
     /// <param name="group">
     /// The line up to the time in the name: the verdict, and the prefix that identifies the node.
     /// </param>

@@ -19,10 +19,7 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// and epoch). A listing first reads the store, and then lets <c>ownership</c> select the files that are proven to be
 /// of this history. An archive is a store that the whole cluster shares.
 /// </remarks>
-/// <param name="source">Has the node's name and its history.</param>
-/// <param name="store">The folder or bucket.</param>
 /// <param name="schedule">Says whether the store is reserved for this history.</param>
-/// <param name="journal">Records the uploads.</param>
 /// <param name="ownership">Decides which of the listed files the node may build on and remove.</param>
 /// <param name="consensus">Confirms that the replica is up to date.</param>
 internal sealed partial class NodeArchive(
@@ -79,7 +76,6 @@ internal sealed partial class NodeArchive(
     /// <summary>The folder's path, or the bucket's URL.</summary>
     public string Location => store.Location;
 
-    /// <summary>What the node has there.</summary>
     public ArchiveLedger Ledger { get; } = new();
 
     /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
@@ -162,7 +158,6 @@ internal sealed partial class NodeArchive(
     }
 
     /// <summary>Removes old files, after <see cref="RefreshAsync"/> has listed all.</summary>
-    /// <param name="files">What that has returned.</param>
     /// <param name="isExpired">Whether a file is no longer needed.</param>
     /// <returns>How many were deleted, and why others stay, if any do.</returns>
     public Task<(int Removed, string? Failure)> RemoveExpiredAsync(

@@ -19,7 +19,6 @@ internal sealed class NodeListing(string ownPrefix, BackupJournal journal, Listi
     /// <summary>Whether all files were listed, and not only the recent ones.</summary>
     public bool IsWhole => start is null;
 
-    /// <summary>How many files were listed.</summary>
     public int Count { get; private set; }
 
     /// <summary>The node's files of which the store may have only a part. Some servers list such objects.</summary>
@@ -37,7 +36,6 @@ internal sealed class NodeListing(string ownPrefix, BackupJournal journal, Listi
     /// <summary>Whether a file that the journal names is gone: it is recent enough to be listed, but was not.</summary>
     public bool Lacks(string name) => start?.Skips(name) != true && !_listedFromJournal.Contains(name);
 
-    /// <summary>Adds a listed file.</summary>
     public void Add(ArchivedFile file)
     {
         Count++;

@@ -10,13 +10,10 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// </summary>
 internal static class OwnerMarker
 {
-    /// <summary>The start of its name.</summary>
     public const string Prefix = "history-id-";
 
-    /// <summary>The name for a history id.</summary>
     public static string NameOf(ulong historyId) => Prefix + historyId.ToString("x16", CultureInfo.InvariantCulture);
 
-    /// <summary>Whether a file's name is that of a marker.</summary>
     public static bool IsName(string name) =>
         name.StartsWith(Prefix, StringComparison.Ordinal)
         && name.Length == Prefix.Length + 16

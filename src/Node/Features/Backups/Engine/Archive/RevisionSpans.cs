@@ -24,7 +24,6 @@ internal sealed class RevisionSpans
         }
     }
 
-    /// <summary>Adds a file's revisions.</summary>
     public void Add(ArchivedFile file)
     {
         if (file.Since is { } since)
@@ -38,7 +37,6 @@ internal sealed class RevisionSpans
         }
     }
 
-    /// <summary>Adds all revisions of other spans.</summary>
     public void Add(RevisionSpans other) => _spans.AddRange(other._spans);
 
     /// <summary>The newest revision to which the files can bring a store that is at a revision.</summary>

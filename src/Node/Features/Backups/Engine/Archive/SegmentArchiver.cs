@@ -9,9 +9,6 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// <see cref="BackupScheduler"/>, which this task wakes when it needs one. The two run side by side, so that a long
 /// full backup does not delay the segments.
 /// </summary>
-/// <param name="source">Prepares the segments, and has the status.</param>
-/// <param name="archive">Stores them.</param>
-/// <param name="schedule">The interval and the encryption.</param>
 /// <param name="wakeScheduler">Makes the scheduler list the files, and make a full backup if one is needed.</param>
 internal sealed partial class SegmentArchiver(
     BackupSource source,
@@ -25,7 +22,6 @@ internal sealed partial class SegmentArchiver(
     /// <summary>How long a bucket that hangs may delay the node's stop.</summary>
     private static readonly TimeSpan _lastSegmentTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Makes segments until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken token)
     {
         using var timer = new PeriodicTimer(schedule.ArchiveEvery!.Value, time);

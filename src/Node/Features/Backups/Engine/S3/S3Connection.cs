@@ -18,7 +18,6 @@ namespace RaftCluster.Node.Features.Backups.S3;
 /// </summary>
 internal sealed partial class S3Connection : IDisposable
 {
-    /// <summary>The size of a part of an upload.</summary>
     public const int PartBytes = 8 << 20;
 
     private const int MaxAttempts = 4;
@@ -60,7 +59,6 @@ internal sealed partial class S3Connection : IDisposable
         _server = options.Endpoint?.GetLeftPart(UriPartial.Authority) ?? $"Amazon's S3 in {options.Region}";
     }
 
-    /// <summary>The options of the server.</summary>
     public S3Options Options { get; }
 
     /// <summary>
@@ -284,5 +282,4 @@ internal sealed partial class S3Connection : IDisposable
     }
 }
 
-/// <summary>The server has responded to a request with an error.</summary>
 internal sealed class S3RejectedException(string message) : IOException(message);

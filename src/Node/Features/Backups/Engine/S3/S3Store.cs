@@ -10,7 +10,6 @@ namespace RaftCluster.Node.Features.Backups.S3;
 /// HISTORY names one epoch of one cluster. A NAME starts with a prefix that identifies its node, followed by its time,
 /// so a bucket lists each node's files together, oldest first.
 /// </remarks>
-/// <param name="url">The bucket and the prefix.</param>
 /// <param name="connection">Sends the requests. The store owns it.</param>
 internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 {

@@ -29,7 +29,6 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
 
     public override bool CanWrite => true;
 
-    /// <summary>How many bytes were written.</summary>
     public override long Length => _length;
 
     public override long Position
@@ -46,8 +45,6 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     /// which is enough for the expected bytes. If the estimate was too low, the next 1,000 parts are twice as large,
     /// the 1,000 after them four times, and so on.
     /// </summary>
-    /// <param name="expectedBytes">The estimate of the object's length.</param>
-    /// <param name="earlierParts">How many parts come before this one.</param>
     public static int PartBytes(long expectedBytes, int earlierParts)
     {
         var first = Math.Max(S3Connection.PartBytes, (expectedBytes / PartsForEstimate) + 1);
