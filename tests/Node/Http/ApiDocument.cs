@@ -1,6 +1,5 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http.OpenApi;
 

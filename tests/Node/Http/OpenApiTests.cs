@@ -1,7 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.OpenApi;

@@ -40,6 +40,11 @@ public sealed class ArrowTests
         {
             { "src/StateMachine/RaftCluster.StateMachine.csproj", [] },
             { "src/Consensus/RaftCluster.Consensus.csproj", ["RaftCluster.StateMachine"] },
+            { "src/Node/Platform/RaftCluster.Node.Platform.csproj", ["RaftCluster.Consensus"] },
+            { "src/Node/Core/RaftCluster.Node.Core.csproj", ["RaftCluster.Node.Platform"] },
+            { "src/Node/Operations/RaftCluster.Node.Operations.csproj", ["RaftCluster.Node.Core"] },
+            { "src/Node/Api/RaftCluster.Node.Api.csproj", ["RaftCluster.Node.Operations"] },
+            { "src/Node/Http/RaftCluster.Node.Http.csproj", ["RaftCluster.Node.Api"] },
             { "src/Client/RaftCluster.Client.csproj", [] },
             { "src/Cli/RaftCluster.Cli.csproj", ["RaftCluster.Client"] },
             { "src/Replica/RaftCluster.Replica.csproj", ["RaftCluster.Client"] },
@@ -56,6 +61,7 @@ public sealed class ArrowTests
     [Theory]
     [InlineData("BouncyCastle", "src/Node/Features/Backups/Engine/Age/")]
     [InlineData("Amazon.S3", "src/Node/Features/Backups/Engine/S3/")]
+    [InlineData("IdentityModel", "src/Node/Features/SignIn/")]
     [InlineData("DotNext", "src/Consensus/")]
     [InlineData("RocksApi", "src/StateMachine/Storage/")]
     [InlineData("Prometheus", "src/Node/(Operations|Features/Etcd)/Metrics/")]

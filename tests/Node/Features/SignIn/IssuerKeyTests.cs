@@ -1,4 +1,3 @@
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.SignIn;
 
 namespace RaftCluster.Tests.Node.Features.SignIn;

@@ -1,5 +1,4 @@
 using RaftCluster.Client;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.SignIn;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Client;

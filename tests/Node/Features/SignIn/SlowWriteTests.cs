@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text;
 using RaftCluster.Node.Features.Documents;
-using RaftCluster.Node.Features.SignIn;
 
 namespace RaftCluster.Tests.Node.Features.SignIn;
 

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Core.Identity;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;

@@ -1,7 +1,6 @@
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;

@@ -1,5 +1,4 @@
 using System.Text;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Sites;

@@ -147,6 +147,18 @@ public sealed class ForwardTests
     }
 
     [Fact]
+    public async Task Forwarded_write_that_a_leader_cannot_accept_ends_at_its_deadline()
+    {
+        await using var leader = await TestNode.LeaderAsync();
+        leader.Consensus.LeadsSoon = true;
+        leader.Consensus.Answer = static _ => new Proposal.NotLeader();
+
+        var refused = await leader.PutAsync("a", "v", "Raft-Forwarded-By: n9", "Raft-Wait: 50ms");
+
+        Assert.Equal((503, "no-leader", "true"), (refused.Status, refused.Code, refused["Raft-Forward-Refused"]));
+    }
+
+    [Fact]
     public async Task A_write_that_was_rejected_finds_the_leader_when_there_is_one()
     {
         var (leader, follower) = await TestNode.PairAsync();

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Core.Identity;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Identity;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.StateMachine;
 

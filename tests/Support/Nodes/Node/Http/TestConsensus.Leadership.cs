@@ -14,6 +14,11 @@ internal sealed partial class TestConsensus
     /// <summary>What a drain must wait for.</summary>
     public Task<LeadershipResult>? EarlierHandOver { get; set; }
 
+    /// <summary>Whether it has a write that another node forwarded tried again, as a real leader does.</summary>
+    public bool LeadsSoon { get; set; }
+
+    public ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation) => new(LeadsSoon);
+
     public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation)
     {
         if (Leadership.Role != Role.Leader)

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using RaftCluster.Node.Features.SignIn;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
