@@ -9,6 +9,9 @@ public sealed class TransactionResult
     private readonly IReadOnlyList<Operation> _done;
     private readonly JsonElement[] _results;
 
+    // A search for each result would take quadratic time in a large transaction.
+    private Dictionary<Operation, int>? _positions;
+
     /// <summary>Creates a result without operation results, for mocking.</summary>
     /// <param name="succeeded">Whether the conditions held.</param>
     /// <param name="revision">The revision.</param>
@@ -49,12 +52,9 @@ public sealed class TransactionResult
     /// <exception cref="InvalidOperationException">The operation did not run.</exception>
     public TResult Of<TResult>(Operation<TResult> operation)
     {
-        for (var i = 0; i < _done.Count && i < _results.Length; i++)
+        if (operation is not null && (_positions ??= FindPositions()).TryGetValue(operation, out var position))
         {
-            if (ReferenceEquals(_done[i], operation))
-            {
-                return operation.Read(_results[i]);
-            }
+            return operation.Read(_results[position]);
         }
 
         throw new InvalidOperationException(
@@ -64,6 +64,19 @@ public sealed class TransactionResult
                 : $"The operation was not done: the transaction's conditions "
                     + $"{(Succeeded ? "held" : "did not hold")}, and it is not among what is done then."
         );
+    }
+
+    private Dictionary<Operation, int> FindPositions()
+    {
+        var count = Math.Min(_done.Count, _results.Length);
+        var positions = new Dictionary<Operation, int>(count, ReferenceEqualityComparer.Instance);
+        for (var at = 0; at < count; at++)
+        {
+            // An operation that ran twice has its first result.
+            positions.TryAdd(_done[at], at);
+        }
+
+        return positions;
     }
 }
 
