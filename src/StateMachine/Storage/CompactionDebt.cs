@@ -26,42 +26,42 @@ internal sealed class CompactionDebt(RocksFolder rocks, SpaceLimit space, RowSto
     private const ulong HighPendingBytes = 32UL << 30;
 
     // Background work never stops entirely, or clients that keep the debt high would make the history grow for ever.
-    private const double BytesPerSecondInDebt = 512 << 10;
+    // Each further degree halves this rate, so that the work also yields to compactions that are very slow.
+    private const int BytesPerSecondInDebt = 512 << 10;
+    private const int MaxDegree = 5;
 
     private volatile bool _isAbandoned;
 
     /// <summary>Whether RocksDB is close to delaying writes.</summary>
-    public bool IsHigh => !_isAbandoned && space.StallsWrites && IsHighInAnyFamily();
+    public bool IsHigh => MeasureDegree() > 0;
 
     /// <summary>Background work calls this after each write, while it holds no lock that an entry needs.</summary>
     /// <param name="written">The bytes of that write.</param>
     /// <param name="stop">Cancelled to end the pause.</param>
     public void PauseIfHigh(long written, CancellationToken stop)
     {
-        if (IsHigh)
+        if (MeasureDegree() is > 0 and var degree)
         {
-            options.Pause(TimeSpan.FromSeconds(written / BytesPerSecondInDebt), stop);
+            options.Pause(TimeSpan.FromSeconds((double)written / (BytesPerSecondInDebt >> (degree - 1))), stop);
         }
     }
 
     /// <summary>Called when compactions have stopped for good, so that nobody waits for them.</summary>
     public void Abandon() => _isAbandoned = true;
 
-    private bool IsHighInAnyFamily()
+    /// <summary>0 while the debt is low. Otherwise 1, and one more for each further file in level 0.</summary>
+    private int MeasureDegree()
     {
-        foreach (var family in rocks.Families)
+        var degree = 0;
+        foreach (var family in _isAbandoned || !space.StallsWrites ? [] : rocks.Families)
         {
-            if (IsHighIn(family))
-            {
-                return true;
-            }
+            var files = int.Parse(rocks.Property("rocksdb.num-files-at-level0", family), CultureInfo.InvariantCulture);
+            var isOtherwiseHigh =
+                rocks.Number("rocksdb.num-immutable-mem-table", family) >= HighMemtables
+                || rocks.Number("rocksdb.estimate-pending-compaction-bytes", family) >= HighPendingBytes;
+            degree = Math.Max(degree, Math.Max(files - HighFiles + 1, isOtherwiseHigh ? 1 : 0));
         }
 
-        return false;
+        return Math.Min(degree, MaxDegree);
     }
-
-    private bool IsHighIn(nint family) =>
-        int.Parse(rocks.Property("rocksdb.num-files-at-level0", family), CultureInfo.InvariantCulture) >= HighFiles
-        || rocks.Number("rocksdb.num-immutable-mem-table", family) >= HighMemtables
-        || rocks.Number("rocksdb.estimate-pending-compaction-bytes", family) >= HighPendingBytes;
 }

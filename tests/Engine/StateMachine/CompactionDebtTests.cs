@@ -14,6 +14,9 @@ public sealed class CompactionDebtTests : IDisposable
     private long _mostFiles;
     private int _pauses;
 
+    // Null for compactions that catch up in each pause.
+    private List<TimeSpan>? _uselessPauses;
+
     public CompactionDebtTests()
     {
         _store = RowStore.Open(
@@ -23,7 +26,7 @@ public sealed class CompactionDebtTests : IDisposable
                 BlockCacheBytes = 4 << 20,
                 WriteBufferBytes = 128 << 10,
                 IndexesInBackground = false,
-                Pause = (_, _) => CatchUp(),
+                Pause = (duration, _) => OnPause(duration),
             }
         );
         foreach (var rows in Enumerable.Range(0, Rows).Chunk(1000))
@@ -55,7 +58,7 @@ public sealed class CompactionDebtTests : IDisposable
         AssertHasYielded();
     }
 
-    [Fact]
+    [Fact, Long]
     public void Sweeping_a_drop_yields_before_writes_are_delayed()
     {
         _store.Settle(long.MaxValue, long.MaxValue, Cancellation);
@@ -68,7 +71,23 @@ public sealed class CompactionDebtTests : IDisposable
         AssertHasYielded();
     }
 
-    [Fact]
+    [Fact, Long]
+    public void Settling_slows_down_further_as_the_debt_grows_but_ends()
+    {
+        TakeOverCompactions();
+        while (Files < CompactionDebt.FilesToCompact + 2)
+        {
+            _store.Do(Put("x"));
+            _store.Flush();
+        }
+
+        _uselessPauses = [];
+        _store.Settle(long.MaxValue, long.MaxValue, Cancellation);
+        Assert.True(_store.IsSettled);
+        Assert.InRange(_uselessPauses.Max() / _uselessPauses[0], 15, 17);
+    }
+
+    [Fact, Long]
     public void Nothing_yields_to_compactions_that_lack_space()
     {
         TakeOverCompactions();
@@ -91,8 +110,14 @@ public sealed class CompactionDebtTests : IDisposable
         Assert.NotEqual(0, _pauses);
     }
 
-    private void CatchUp()
+    private void OnPause(TimeSpan duration)
     {
+        if (_uselessPauses is not null)
+        {
+            _uselessPauses.Add(duration);
+            return;
+        }
+
         _pauses++;
         _mostFiles = Math.Max(_mostFiles, Files);
         Compact();
