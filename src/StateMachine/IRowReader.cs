@@ -119,6 +119,11 @@ public interface IRowReader : IDisposable
     IReadOnlyList<string> Tables();
 
     /// <summary>
+    /// How many tables have a row or ever had one. Unlike <see cref="Tables"/>, it never walks through removed rows.
+    /// </summary>
+    int CountTables() => Tables().Count;
+
+    /// <summary>
     /// Iterates over the change log, from the first transaction at or after a position up to the view's revision. The
     /// log has every revision from <see cref="OldestRevision"/> on.
     /// </summary>

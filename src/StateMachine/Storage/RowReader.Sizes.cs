@@ -55,6 +55,12 @@ internal sealed partial class RowReader
         return table == SystemTables.Leases ? (view.SizeOfLeases ??= new(ReadSizeOf(table))).Value : ReadSizeOf(table);
     }
 
+    public int CountTables()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        return TableSizes.CountIn(view);
+    }
+
     private TableSize ReadSizeOf(string table)
     {
         using var record = view.Database.Get(

@@ -43,6 +43,19 @@ internal sealed class TableSizes
         return sizes;
     }
 
+    /// <summary>How many tables have a record in a view, apart from those of indexes.</summary>
+    public static int CountIn(ReadView view)
+    {
+        var count = 0;
+        using var cursor = view.OpenCursor(Family.Meta, MetaRecords.SizePrefix, RecordsEnd());
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
+        {
+            count += cursor.Key[MetaRecords.SizePrefix.Length..].StartsWith(SystemTables.IndexPrefix) ? 0 : 1;
+        }
+
+        return count;
+    }
+
     /// <summary>A table's size, including the current entry's changes.</summary>
     public TableSize Of(ReadOnlySpan<byte> table) =>
         _bySpan.TryGetValue(table, out var tracked) ? tracked.Now : default;
@@ -111,13 +124,10 @@ internal sealed class TableSizes
     }
 
     /// <summary>Opens a cursor over the stored size records, in their newest state.</summary>
-    private static Cursor OpenRecords(Database database)
-    {
-        var prefix = MetaRecords.SizePrefix;
-        // The first key after all those with the prefix.
-        byte[] end = [.. prefix[..^1], (byte)(prefix[^1] + 1)];
-        return new Cursor(database, Family.Meta, snapshot: 0, prefix, end);
-    }
+    private static Cursor OpenRecords(Database database) =>
+        new(database, Family.Meta, snapshot: 0, MetaRecords.SizePrefix, RecordsEnd());
+
+    private static byte[] RecordsEnd() => [.. MetaRecords.SizePrefix[..^1], (byte)(MetaRecords.SizePrefix[^1] + 1)];
 
     private void Load(Database database)
     {

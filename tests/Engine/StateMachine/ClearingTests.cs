@@ -99,6 +99,21 @@ public sealed class ClearingTests : IDisposable
     }
 
     [Fact]
+    public void Counting_tables_walks_through_no_removed_rows()
+    {
+        using var store = RowStore.Open(_folder.Path, _small);
+        store.Do([.. Enumerable.Range(0, 1_000).Select(row => Put($"{row:d4}"))]);
+        Clear(store, "", "");
+        SettleAll(store);
+        store.Do(Put("a", table: "users"));
+        using var reader = store.Read();
+
+        var before = ScannedKeys.Tombstones;
+        Assert.Equal(2, reader.CountTables());
+        Assert.Equal(before, ScannedKeys.Tombstones);
+    }
+
+    [Fact]
     public void Rows_on_leases_leave_them()
     {
         using var store = RowStore.Open(_folder.Path, _small);

@@ -13,7 +13,7 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
         {
             writer.Set(Series.Revision, rows.Position.Revision);
             writer.Set(Series.OldestRevision, rows.OldestRevision);
-            writer.Set(Series.Tables, rows.Tables().Count);
+            writer.Set(Series.Tables, rows.CountTables());
             writer.Set(
                 StorageSeries.FailedIndexes,
                 TableIndex.All(rows).Count(static each => each.Index.State == IndexState.Failed)
