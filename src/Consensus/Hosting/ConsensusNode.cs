@@ -141,7 +141,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// </summary>
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {
-        var copy = await _parts.Snapshots.AcquireAsync(Core.Progress.Applied.Reached, resumable: null, token);
+        // A cached copy may have been damaged since its check. A member checks what it receives, but a backup's caller
+        // would find that out only at a restore.
+        var copy = await _parts.Snapshots.AcquireAsync(atLeast: null, resumable: null, token);
         return new RowSnapshot(
             copy.Folder,
             copy.Manifest.Position,

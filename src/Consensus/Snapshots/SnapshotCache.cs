@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Caches the checkpoints (copies) of this node's rows that are being sent as snapshots or backups. Several users share
-/// one copy. It stays for a while after its last use, so that an interrupted transfer can resume.
+/// Caches the checkpoints (copies) of this node's rows that are being sent as snapshots or backups. Several members can
+/// share one copy. It stays for a while after its last use, so that an interrupted transfer can resume.
 /// </summary>
 internal sealed class SnapshotCache(
     IStateMachine machine,
@@ -60,17 +60,17 @@ internal sealed class SnapshotCache(
     }
 
     /// <summary>Returns a new or recent copy. The caller must pass it to <see cref="Return"/>.</summary>
-    /// <param name="atLeast">The log index that the copy must include.</param>
+    /// <param name="atLeast">The log index that the copy must include; null for a new copy.</param>
     /// <param name="resumable">
     /// The copy of an interrupted transfer, which is reused however old it is; null for none.
     /// </param>
     /// <param name="token">Ends the wait for one that another user is making.</param>
     /// <exception cref="StorageException">The copy can't be made.</exception>
-    public async Task<CachedSnapshot> AcquireAsync(long atLeast, CachedSnapshot? resumable, CancellationToken token)
+    public async Task<CachedSnapshot> AcquireAsync(long? atLeast, CachedSnapshot? resumable, CancellationToken token)
     {
         // One copy is made at a time, so a caller that has waited here can usually reuse the new one.
         using var permit = await _making.AcquireAsync(token);
-        if (Reuse(atLeast, resumable) is { } made)
+        if (atLeast is { } index && Reuse(index, resumable) is { } made)
         {
             return made;
         }

@@ -15,8 +15,8 @@ internal interface ISiteSessions
 
     bool IsShared(string table);
 
-    /// <summary>Whether some link brings the changes of the site with this lineage.</summary>
-    bool IsLinked(ulong lineage);
+    /// <summary>Whether some link brings the changes of the site with this first id.</summary>
+    bool IsLinked(ulong firstId);
 
     /// <summary>The last revision up to this applied one that concerns other sites.</summary>
     long LastSharedRevision(long revision);

@@ -182,13 +182,19 @@ public sealed class SnapshotTests
         Assert.Equal([late], seen.TooSlowMembers);
     }
 
-    [Fact]
-    public async Task Copy_with_a_damaged_block_fails_its_check()
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Copy_with_a_damaged_block_fails_its_check(bool followsSoundCopy)
     {
         await using var cluster = await StartAsync(1);
         var leader = await cluster.LeaderAsync(Cancellation);
         await WriteAsync(leader, 4, 0, 256 << 10);
         cluster.Rows("n1").Flush();
+        if (followsSoundCopy)
+        {
+            using var sound = await leader.TakeCopyAsync(Cancellation);
+            await sound.Verified;
+        }
+
         BitRot.FlipRows(Path.Combine(cluster.FolderOf("n1"), "store"), share: 0.5);
 
         using var copy = await leader.TakeCopyAsync(Cancellation);

@@ -58,7 +58,7 @@ internal sealed class SiteSessions : ISiteSessions
 
     public bool IsShared(string table) => Progress.IsShared(table);
 
-    public bool IsLinked(ulong lineage) => Progress.NameOf(lineage) is not null;
+    public bool IsLinked(ulong firstId) => Progress.NameOf(firstId) is not null;
 
     public long LastSharedRevision(long revision) => _sharedRevision.UpTo(revision);
 
