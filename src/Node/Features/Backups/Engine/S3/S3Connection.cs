@@ -62,7 +62,7 @@ internal sealed partial class S3Connection : IDisposable
     public S3Options Options { get; }
 
     /// <summary>
-    /// Whether every request is retried through an outage, and not only the pieces of a long transfer. A restore would
+    /// Whether every request is retried through an outage, and not only the pieces of a long upload. A restore would
     /// otherwise have to start again, whereas a node's schedule repeats a short backup anyway.
     /// </summary>
     public bool AlwaysWaitsOutOutages { get; init; }
@@ -79,21 +79,17 @@ internal sealed partial class S3Connection : IDisposable
         string address,
         Func<AmazonS3Client, CancellationToken, Task<T>> send,
         CancellationToken token
-    ) => TransferAsync(address, (client, _, stop) => send(client, stop), uploadBytes: 0, isPiece: false, token);
+    ) => TransferAsync(address, (client, _, stop) => send(client, stop), uploadBytes: 0, S3RequestKind.Whole, token);
 
     /// <summary>Like <see cref="SendAsync"/>, but the timeout starts again whenever bytes flow.</summary>
     /// <param name="address">The URL of the object, for error messages.</param>
     /// <param name="send">Sends the request and reads its response. It calls the action to report progress.</param>
     /// <param name="uploadBytes">The length of the request's body.</param>
-    /// <param name="isPiece">
-    /// Whether it is a piece of a long transfer. Such a request is retried after a timeout and through an outage,
-    /// because its failure would lose the whole transfer.
-    /// </param>
     public async Task<T> TransferAsync<T>(
         string address,
         Func<AmazonS3Client, Action, CancellationToken, Task<T>> send,
         long uploadBytes,
-        bool isPiece,
+        S3RequestKind kind,
         CancellationToken token
     )
     {
@@ -124,7 +120,7 @@ internal sealed partial class S3Connection : IDisposable
                 }
 
                 if (
-                    (isPiece || AlwaysWaitsOutOutages)
+                    (kind == S3RequestKind.PieceOfUpload || AlwaysWaitsOutOutages)
                     && ShouldWaitOutOutage(failure, failingSince ??= _time.GetTimestamp())
                 )
                 {
@@ -134,7 +130,7 @@ internal sealed partial class S3Connection : IDisposable
                         OnOutage($"{error.Message}; trying again in {Duration.Format(pause)}");
                     }
                 }
-                else if (attempt >= MaxAttempts || (isTimeout && !isPiece))
+                else if (attempt >= MaxAttempts || (isTimeout && kind == S3RequestKind.Whole))
                 {
                     throw error;
                 }

@@ -96,7 +96,7 @@ internal sealed class S3DownloadStream : Stream
                 $"{_source}",
                 (client, onProgress, stop) => ReadRangeAsync(client, offset, count, onProgress, stop),
                 uploadBytes: 0,
-                isPiece: true,
+                S3RequestKind.PieceOfDownload,
                 _closed.Token
             );
     }

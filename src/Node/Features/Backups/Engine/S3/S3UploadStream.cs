@@ -99,7 +99,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                 $"{target}",
                 (client, _, stop) => client.CompleteMultipartUploadAsync(request, stop),
                 uploadBytes: 0,
-                isPiece: true,
+                S3RequestKind.PieceOfUpload,
                 token
             );
         }
@@ -152,7 +152,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                     stop
                 ),
             _buffer.Length,
-            isPiece: false,
+            S3RequestKind.Whole,
             token
         );
 
@@ -194,7 +194,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                     stop
                 ),
             _buffer.Length,
-            isPiece: true,
+            S3RequestKind.PieceOfUpload,
             token
         );
         _parts.Add(new PartETag(number, part.ETag));
