@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Api;
 internal readonly record struct Decision(Proposal? Proposal, Problem? Rejection);
 
 /// <summary>
-/// The one way of a request's write into the log. On the leader, it prepares the transaction from the local rows, takes
+/// The one way of a client's change into the log. On the leader, it prepares the transaction from the local rows, takes
 /// it through <see cref="WriteAdmission"/>, and prepares it again if a table's definition changed meanwhile. Before it
 /// rejects a write because of the local rows, it makes sure that they are up to date.
 /// </summary>

@@ -37,8 +37,12 @@ internal static class ProposalPath
                     return conclude(request, proposal, rejection is null ? null : new Result.Rejected(rejection));
                 }
             }
-            // The leader may get only the transaction, and then does not examine it.
-            else if (await Proposals.ExamineAsync(request, change, deadline) is { CapacityProblem: { } tooLarge })
+            // The leader may get only the transaction, and then does not examine it. That can be a long scan, so a
+            // retry does not repeat it.
+            else if (
+                tries == 0
+                && await Proposals.ExamineAsync(request, change, deadline) is { CapacityProblem: { } tooLarge }
+            )
             {
                 return conclude(request, null, new Result.Rejected(tooLarge));
             }

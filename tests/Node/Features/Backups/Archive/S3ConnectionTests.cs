@@ -38,7 +38,7 @@ public sealed class S3ConnectionTests : IDisposable
                 return Task.FromResult(true);
             },
             uploadBytes,
-            isPiece: false,
+            S3RequestKind.Whole,
             TestContext.Current.CancellationToken
         );
         var failure = await Record.ExceptionAsync(() => transfer);
