@@ -119,8 +119,9 @@ internal sealed partial class S3Connection : IDisposable
                     throw error;
                 }
 
+                var isUploadInOutage = kind == S3RequestKind.PieceOfUpload && failure is not NotS3Exception;
                 if (
-                    (kind == S3RequestKind.PieceOfUpload || AlwaysWaitsOutOutages)
+                    (isUploadInOutage || AlwaysWaitsOutOutages)
                     && ShouldWaitOutOutage(failure, failingSince ??= _time.GetTimestamp())
                 )
                 {

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Features.Backups.S3;
 internal static class S3Responses
 {
     /// <summary>Checks that a response has what S3 requires of it.</summary>
-    /// <exception cref="IOException">It does not.</exception>
+    /// <exception cref="NotS3Exception">It does not.</exception>
     public static void Check(object? response)
     {
         var missing = response switch
@@ -28,7 +28,10 @@ internal static class S3Responses
         };
         if (missing is not null)
         {
-            throw new IOException($"the response has no {missing}, so it is not from a server of S3");
+            throw new NotS3Exception($"the response has no {missing}, so it is not from a server of S3");
         }
     }
 }
+
+/// <summary>Another server has responded. Unlike an outage, that lasts until an operator acts.</summary>
+internal sealed class NotS3Exception(string message) : IOException(message);
