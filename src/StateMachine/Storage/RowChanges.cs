@@ -376,8 +376,8 @@ internal sealed partial class RowChanges(
     }
 
     /// <summary>
-    /// What RocksDB has, without the running entry. <see cref="Accept"/> advances it, and <see cref="Clear"/> returns to
-    /// it.
+    /// What RocksDB has, without the running entry. <see cref="Accept"/> advances it, and <see cref="Clear"/> returns
+    /// to it.
     /// </summary>
     private readonly record struct StoredState(long Revision, ClearedRanges Cleared);
 }

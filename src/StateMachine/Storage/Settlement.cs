@@ -88,5 +88,7 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
     }
 }
 
-/// <summary>How many rows a step of a <see cref="Settlement"/> has processed, and how many bytes it has written.</summary>
+/// <summary>
+/// How many rows a step of a <see cref="Settlement"/> has processed, and how many bytes it has written.
+/// </summary>
 internal readonly record struct SettledRows(int Count, long Bytes);

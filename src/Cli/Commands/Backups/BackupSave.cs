@@ -198,8 +198,9 @@ internal sealed class BackupSave
     }
 
     /// <summary>
-    /// Tries the nodes in order until one has sent a backup. Each gets half of the remaining time to start, and the last
-    /// gets all of it. Without a <paramref name="file"/> the bytes go to standard output, which can't take any back.
+    /// Tries the nodes in order until one has sent a backup. Each gets half of the remaining time to start, and the
+    /// last gets all of it. Without a <paramref name="file"/> the bytes go to standard output, which can't take any
+    /// back.
     /// </summary>
     private static async Task<BackupResult> DownloadAsync(
         CommandContext context,

@@ -185,9 +185,9 @@ internal static class BackupRequest
                 when options.Consistency == ReadConsistency.Local && node.Get<BackupSource>().LacksEarlierWrites() =>
                 new Problem(
                     ProblemCode.NotCaughtUp,
-                    "this node's log has writes from before its start, which it applies only under a leader, so a backup "
-                        + "would lack them: start a majority, or stop the node and run 'raftctl recover' on a copy of its "
-                        + "folder"
+                    "this node's log has writes from before its start, which it applies only under a leader, so a "
+                        + "backup would lack them: start a majority, or stop the node and run 'raftctl recover' on a "
+                        + "copy of its folder"
                 )
                 {
                     Retryable = true,

@@ -27,7 +27,9 @@ internal sealed class PreparedBackup(
     /// <inheritdoc cref="RowSnapshot.Revoked"/>
     public CancellationToken Revoked { get; init; }
 
-    /// <summary>The check of the copy. <see cref="WriteAsync"/> may begin earlier, but ends only if it passes.</summary>
+    /// <summary>
+    /// The check of the copy. <see cref="WriteAsync"/> may begin earlier, but ends only if it passes.
+    /// </summary>
     public Task Verified { get; init; } = Task.CompletedTask;
 
     /// <summary>Writes it.</summary>

@@ -253,8 +253,8 @@ internal static partial class ReplicaRowRequests
                 // The outcome if no permit arrives in time.
                 static () => new RowOutcome.Busy(),
                 deadline,
-                // A w from the request or the table may exceed a majority. Such a write is slow while a replica is down, so
-                // it waits in a separate queue, where it does not delay the others.
+                // A w from the request or the table may exceed a majority. Such a write is slow while a replica is
+                // down, so it waits in a separate queue, where it does not delay the others.
                 waitsForAll: options.WithDefaultsOf(table).W is not null
             );
     }

@@ -131,8 +131,9 @@ internal static class RowSteps
             return reader.Fault
                 ?? new ValidationError(
                     "op",
-                    $"is one of "
-                        + $"{string.Join(", ", LeaderlessDefinition.StepNames)}{NearestName.Hint(name ?? "", LeaderlessDefinition.StepNames)}"
+                    "is one of "
+                        + string.Join(", ", LeaderlessDefinition.StepNames)
+                        + NearestName.Hint(name ?? "", LeaderlessDefinition.StepNames)
                 );
         }
 
