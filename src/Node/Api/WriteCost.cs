@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>What is known of the cost of a request's write.</summary>
+/// <summary>The measured cost of a request's write, and whether its caller has paid.</summary>
 internal struct WriteCost
 {
     private bool _isCharged;

@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// What the core needs from sites: the clusters that share tables with this one. The rows of such tables go through the
+/// The core calls this for sites: the clusters that share tables with this one. The rows of such tables go through the
 /// log like any others, so these are only further checks and waits.
 /// </summary>
 internal interface ISites

@@ -7,7 +7,7 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// What the core needs from tables without a leader. It stores their definitions in the log, and knows nothing of their
+/// The core calls this for tables without a leader. It stores their definitions in the log, and knows nothing of their
 /// rows, which are on the replicas.
 /// </summary>
 internal interface ILeaderlessTables

@@ -166,8 +166,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 
     public ReplicaMetrics Metrics => _services.Metrics;
 
-    public int TableCount => Tables.Leaderless.Count;
-
     /// <summary>
     /// How many tables of this node's replica may lack rows that it acknowledged. That is all of them while it can't
     /// use its folder after a recovery.

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// What a site does on its leader. One loop brings the site's identity, its links and its failovers in line with what
+/// A site's leader runs these loops. One brings the site's identity, its links and its failovers in line with what
 /// is stored. Three others clean up: they remove old lost versions, expire rows whose lease no site will end (orphans),
 /// and forget tombstones that all sites have.
 /// </summary>
