@@ -43,6 +43,18 @@ public interface IRowReader : IDisposable
     IEnumerable<Row> List(string table, KeyRange range, long revision, bool descending, RowPredicate? skips = null) =>
         Range(table, range, revision, descending).Where(row => skips?.Invoke(row.Key.Span, row.Value.Span) != true);
 
+    /// <summary>
+    /// Whether a large range delete after <paramref name="since"/> is known to have covered a key by a revision. It
+    /// reads no row, and false proves nothing: the store forgets such a delete once it has moved the rows.
+    /// </summary>
+    bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long revision) => false;
+
+    /// <summary>
+    /// Reports that all entries in a range of an index were stale at a revision. <see cref="List"/> may then leave
+    /// them out until they are written again. <see cref="Range"/> still returns them.
+    /// </summary>
+    void MarkStale(Indexes.TableIndex index, KeyRange entries, long revision) { }
+
     /// <summary>Counts the rows of a range as they stood at a revision, one by one.</summary>
     long Count(string table, KeyRange range, long revision);
 

@@ -112,6 +112,13 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     public bool IsEntryOf(ReadOnlySpan<byte> entry, Row? row) =>
         row is not null && entry.SequenceEqual(EntryOf(row.Key.Span, row.Value));
 
+    /// <summary>The row that an entry names; null if it is gone. It may have other values by now.</summary>
+    /// <remarks>A row that returns after a range delete rewrites its entry, so an older one needs no lookup.</remarks>
+    public Row? RowOf(Row entry, IRowReader rows, string table, long revision) =>
+        StaleAt > 0 && rows.WasCleared(table, entry.Value.Span, since: entry.Revision, revision)
+            ? null
+            : rows.Get(table, entry.Value.Span, revision);
+
     /// <summary>
     /// The key of a row's entry: its values in the indexed columns, followed by the row's key. In a unique index the
     /// row's key is left out unless a value is null, so that one look-up finds the row that has these values. Such an

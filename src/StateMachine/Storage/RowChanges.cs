@@ -168,7 +168,9 @@ internal sealed partial class RowChanges(
             : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length);
         OnTableChanged(RowKey.TableOf(rowKey), growth, after.Revision);
         KeepReplacedVersion(rowKey, after, oldValueLength);
-        if (!exists)
+
+        // An index's entry may exist and yet lie in a gap, because it was stale.
+        if (!exists || RowKey.TableOf(rowKey).StartsWith(SystemTables.IndexPrefix))
         {
             database.Gaps.OnInserted(rowKey, after.Revision);
         }

@@ -2,7 +2,8 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Remembers ranges of row keys that have many removed rows and no current one, such as the front of a queue, so that
-/// lists jump over them. It is only in memory, and changes no result. Thread-safe.
+/// lists jump over them. In an index, a stale entry counts as removed. It is only in memory, and changes no result.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
 /// A reader finds a gap in its view, which may be old by then. The applying thread reports the inserts from the moment
@@ -34,11 +35,10 @@ internal sealed class RowGaps
 
     /// <summary>Adds a range whose rows a revision has cleared, apart from those that it has written itself.</summary>
     public void OnCleared(byte[] from, byte[] to, long revision) =>
-        Add(new Gap(from, to, Since: revision) { Checked = revision - 1 });
+        Add(from, to, since: revision, checkedUpTo: revision - 1);
 
     /// <summary>Adds a range that had no row at a revision.</summary>
-    public void OnFound(byte[] from, byte[] to, long revision) =>
-        Add(new Gap(from, to, Since: revision) { Checked = revision });
+    public void OnFound(byte[] from, byte[] to, long revision) => Add(from, to, since: revision, checkedUpTo: revision);
 
     /// <summary>The parts of a range that may have rows at a view's revision, in key order.</summary>
     public List<(byte[] From, byte[] To)> PartsOf(ReadView view, byte[] from, byte[] to)
@@ -82,10 +82,18 @@ internal sealed class RowGaps
 
     private static bool IsBefore(ReadOnlySpan<byte> key, ReadOnlySpan<byte> other) => key.SequenceCompareTo(other) < 0;
 
-    private void Add(Gap gap)
+    private void Add(byte[] from, byte[] to, long since, long checkedUpTo)
     {
         lock (_gate)
         {
+            // While a long scan runs, other readers find newer gaps at its ends. The part between them is still news.
+            foreach (var newer in Overlapping(from, to).Where(other => other.Since > since))
+            {
+                from = IsBefore(from, newer.From) ? from : newer.To;
+                to = IsBefore(newer.To, to) ? to : newer.From;
+            }
+
+            var gap = new Gap(from, to, since) { Checked = checkedUpTo };
             var replaced = Overlapping(gap.From, gap.To);
             var isUsable = IsBefore(gap.From, gap.To) && Math.Max(gap.From.Length, gap.To.Length) <= MaxKeyLength;
             if (!isUsable || replaced.Exists(old => old.Since > gap.Since))

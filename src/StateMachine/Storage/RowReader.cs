@@ -41,14 +41,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     private Row? Find(string table, ReadOnlySpan<byte> key, long revision)
     {
         Check(revision);
-        // The stored key is a prefix for the table, followed by the row's key. Only a long key needs the heap.
-        var rowKey =
-            key.Length <= FieldLimits.MaximumKeyLength
-                ? stackalloc byte[RowKey.UsualLength]
-                : new byte[RowKey.UsualLength + key.Length];
-        var prefix = RowKey.WritePrefix(rowKey, table);
-        key.CopyTo(rowKey[prefix..]);
-        rowKey = rowKey[..(prefix + key.Length)];
+        var rowKey = RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]);
         if (!CatalogCache.Covers(RowKey.TableOf(rowKey)))
         {
             return Find(rowKey, revision);
@@ -127,6 +120,16 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         }
     }
 
+    public bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long revision) =>
+        view.Cleared.Any
+        && view.Cleared.RevisionOf(RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]), since, revision) > 0;
+
+    public void MarkStale(Indexes.TableIndex index, KeyRange entries, long revision)
+    {
+        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(index.Entries), entries);
+        view.Database.Gaps.OnFound(from, to, revision);
+    }
+
     public long Count(string table, KeyRange range, long revision)
     {
         Check(revision);
@@ -197,6 +200,15 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         // Release the RocksDB memory of iterators that callers abandoned.
         _iterators?.ForEach(static iterator => iterator.Dispose());
         view.Leave();
+    }
+
+    // The stored key is a prefix for the table, followed by the row's key. Only a long key needs the heap.
+    private static Span<byte> RowKeyOf(string table, ReadOnlySpan<byte> key, Span<byte> buffer)
+    {
+        var rowKey = key.Length <= FieldLimits.MaximumKeyLength ? buffer : new byte[buffer.Length + key.Length];
+        var prefix = RowKey.WritePrefix(rowKey, table);
+        key.CopyTo(rowKey[prefix..]);
+        return rowKey[..(prefix + key.Length)];
     }
 
     // An empty End means that the range has no upper bound.

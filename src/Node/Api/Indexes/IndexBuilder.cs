@@ -243,7 +243,9 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
         var revision = rows.Position.Revision;
         var stale = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
         var (read, bytes) = (0, 0L);
-        foreach (var entry in rows.List(index.Entries, new(sweep.Next, End: default), revision, descending: false))
+
+        // A list would leave out the entries that readers have found stale.
+        foreach (var entry in rows.Range(index.Entries, new(sweep.Next, End: default), revision))
         {
             if (IsFull(read++, bytes))
             {
@@ -251,7 +253,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
                 return new(table, index.Id, sweep.StaleAt, stale.ToImmutable(), IsLast: false);
             }
 
-            var row = rows.Get(table, entry.Value.Span, revision);
+            var row = index.RowOf(entry, rows, table, revision);
             bytes += entry.Key.Length + (row?.Value.Length ?? 0);
             if (!index.IsEntryOf(entry.Key.Span, row))
             {

@@ -151,14 +151,17 @@ internal sealed class IndexScan
     public IEnumerable<Row> Read(IRowReader view, KeyRange positions, long revision, bool descending)
     {
         var keys = _isInKeyOrder ? positions : _query.Range;
+        using var stale = _index.StaleAt == 0 ? null : new StaleRun(view, _index, revision, descending);
         foreach (var entry in EntriesAt(view, positions, revision, descending))
         {
             var key = entry.Value;
             Position = _isInKeyOrder ? key : entry.Key;
 
             // The caller's token may cover only these keys, so no other row is read or counted.
-            var row = keys.Contains(key.Span) ? view.Get(_query.Table, key.Span, revision) : null;
+            var isInRange = keys.Contains(key.Span);
+            var row = isInRange ? _index.RowOf(entry, view, _query.Table, revision) : null;
             var isCurrent = row is not null && (_index.StaleAt == 0 || _index.IsEntryOf(entry.Key.Span, row));
+            stale?.Observe(entry.Key, isStale: isInRange && !isCurrent);
             if (isCurrent || !_isOneEntry)
             {
                 yield return isCurrent ? row! : entry with { Key = default };

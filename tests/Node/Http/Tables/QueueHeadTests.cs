@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Storage;
@@ -56,6 +57,95 @@ public sealed class QueueHeadTests
         Assert.InRange(ScannedKeys.All - before, 0, 10);
     }
 
+    [Theory, InlineData("asc", "a"), InlineData("desc", "z")]
+    public async Task Poll_walks_through_stale_entries_only_once(string order, string head)
+    {
+        await using var node = await StartWithStaleEntriesAsync(unique: false);
+
+        Assert.Equal(head, await node.KeysAsync($"limit=1&index=n&order={order}"));
+
+        using var view = node.Store.Read();
+        var entries = TableIndex.All(view).Single().Index.Entries;
+        var before = ScannedKeys.All;
+        Assert.Equal(2, view.List(entries, KeyRange.All, view.Position.Revision, descending: false).Count());
+        Assert.InRange(ScannedKeys.All - before, 0, 10);
+    }
+
+    [Theory, InlineData(false, "r0500"), InlineData(true, "r0500"), InlineData(true, "other")]
+    public async Task Skipped_entry_returns_with_a_row_and_the_others_are_swept(bool unique, string key)
+    {
+        await using var node = await StartWithStaleEntriesAsync(unique);
+        Assert.Equal("a z", await node.KeysAsync("index=n"));
+
+        await node.RowAsync(key, """{"n":500}""");
+
+        Assert.Equal($"a {key} z", await node.KeysAsync("index=n"));
+        await node.FinishAsync();
+        await node.AssertVerifiedAsync("n");
+        Assert.Equal($"a {key} z", await node.KeysAsync("index=n"));
+    }
+
+    [Fact]
+    public async Task Entries_outside_the_keys_of_one_list_stay_for_the_next()
+    {
+        await using var node = await StartWithStaleEntriesAsync(unique: false);
+        await node.RowAsync("m", """{"n":500}""");
+
+        Assert.Equal("", await node.KeysAsync("index=n&prefix=r"));
+
+        Assert.Equal("a m z", await node.KeysAsync("index=n"));
+    }
+
+    [Fact]
+    public async Task Slow_scan_still_marks_the_entries_that_the_sweep_has_left()
+    {
+        await using var node = await StartWithStaleEntriesAsync(unique: false);
+        var old = node.Store.Applied.Revision;
+        await using var builder = new IndexBuilder(node.Services);
+        await builder.StepAsync(TestContext.Current.CancellationToken);
+        await builder.StepAsync(TestContext.Current.CancellationToken);
+        Assert.Equal("a", await node.KeysAsync("index=n&where=n:lt:260"));
+
+        Assert.Equal("a z", await node.KeysAsync($"index=n&rev={old}"));
+
+        using var view = node.Store.Read();
+        var entries = TableIndex.All(view).Single().Index.Entries;
+        Assert.Equal(2, view.List(entries, KeyRange.All, view.Position.Revision, descending: false).Count());
+    }
+
+    [Theory, Long, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
+    public async Task Lists_by_a_stale_index_equal_those_by_key(int seed)
+    {
+        var random = new Random(seed);
+        await using var node = await StartWithStaleEntriesAsync(unique: seed % 2 == 0);
+        await using var builder = new IndexBuilder(node.Services);
+        List<long> revisions = [];
+        for (var step = 0; step < 200; step++)
+        {
+            var number = random.Next(1500);
+            await (
+                random.Next(20) switch
+                {
+                    0 => node.FillAsync("r", 1500, at => $$"""{"n":{{at}}}"""),
+                    < 4 => node.SendAsync("DELETE", $"/v1/tables/t/rows?prefix=r&start=r{number / 5:d4}"),
+                    < 6 => DeleteAsync(node, number, 200),
+                    < 10 => builder.StepAsync(TestContext.Current.CancellationToken),
+                    _ => node.RowAsync($"r{number:d4}", $$"""{"n":{{number}}}"""),
+                }
+            );
+            revisions.Add(node.Store.Applied.Revision);
+            foreach (var revision in (long[])[revisions[Math.Max(0, step - random.Next(8))], revisions[^1]])
+            {
+                var order = random.Next(2) == 0 ? "asc" : "desc";
+                var query = $"limit=20&order={order}&rev={revision}&where=n:gt:{random.Next(-500, 1500)}";
+                Assert.Equal(await node.KeysAsync(query), await node.KeysAsync($"{query}&index=n"));
+            }
+        }
+
+        await node.FinishAsync();
+        await node.AssertVerifiedAsync("n");
+    }
+
     [Theory, Long, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
     public async Task Lists_equal_plain_scans_in_old_and_new_views(int seed)
     {
@@ -93,6 +183,17 @@ public sealed class QueueHeadTests
 
         static string KeysOf(IEnumerable<Row> rows) =>
             string.Join(' ', rows.Select(row => Encoding.UTF8.GetString(row.Key.Span)));
+    }
+
+    /// <summary>The index <c>n</c> has the rows a and z, and the entries of a large delete between them.</summary>
+    private static async Task<TestNode> StartWithStaleEntriesAsync(bool unique)
+    {
+        var node = await StartAsync();
+        await node.IndexAsync("n", unique, "n");
+        await node.TransactAsync(PutOf("a", """{"n":-1}"""), PutOf("z", """{"n":9999}"""));
+        await node.FillAsync("r", 1200, at => $$"""{"n":{{at}}}""");
+        await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r");
+        return node;
     }
 
     private static Task<Answer> DeleteAsync(TestNode node, int first, int count) =>
