@@ -35,7 +35,7 @@ internal sealed class PeerListener : IAsyncDisposable
         PortProtection? protection = null
     )
     {
-        var options = new KestrelServerOptions();
+        var options = BareServer.CreateOptions();
         if (protection is not null)
         {
             options.ApplicationServices = BareServer.TlsServices(logging);

@@ -104,13 +104,11 @@ internal sealed class ApiListener : IDisposable
 
     private static KestrelServerOptions Options(ConnectionSlots slots)
     {
-        var kestrel = new KestrelServerOptions
-        {
-            AddServerHeader = false,
-            // A proxy that ends TLS may pass on ":scheme: https". So nothing may trust a request's scheme.
-            AllowAlternateSchemes = true,
-            RequestHeaderEncodingSelector = static name => name == ":authority" ? AuthorityEncoding.Instance : null,
-        };
+        var kestrel = BareServer.CreateOptions();
+        kestrel.AddServerHeader = false;
+        // A proxy that ends TLS may pass on ":scheme: https". So nothing may trust a request's scheme.
+        kestrel.AllowAlternateSchemes = true;
+        kestrel.RequestHeaderEncodingSelector = static name => name == ":authority" ? AuthorityEncoding.Instance : null;
         // Accept URLs beyond our own limit (see Dispatcher), because Kestrel would reject them without an explanation.
         kestrel.Limits.MaxRequestLineSize = 16 * Dispatcher.MaxUrlLength;
         kestrel.Limits.Http2.MaxRequestHeaderFieldSize = 2 * Dispatcher.MaxUrlLength;

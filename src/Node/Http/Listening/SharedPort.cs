@@ -96,6 +96,7 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stop.Token);
             // Null means that the client closed without sending. TryWrite fails once the listeners have ended.
             var protocol = await ProtocolDetector.ReadAsync(connection.Transport.Input, stop.Token);
+            connection.Features.Get<TrackedConnection>()?.IsQueued = true;
             if (
                 protocol is not { } detected
                 || !_queues.GetValueOrDefault(detected, _queues[WireProtocol.Other]).Writer.TryWrite(connection)

@@ -54,6 +54,16 @@ internal static class BareServer
         }
     }
 
+    /// <summary>Creates the options of a server, which notes when it takes up each connection.</summary>
+    public static KestrelServerOptions CreateOptions()
+    {
+        var options = new KestrelServerOptions();
+        options.ConfigureEndpointDefaults(static endpoint =>
+            UseOnConnection(endpoint, static taken => taken.Features.Get<TrackedConnection>()?.IsQueued = false)
+        );
+        return options;
+    }
+
     private static void UseOnConnection(ListenOptions endpoint, Action<ConnectionContext> action) =>
         _ = endpoint.Use(next =>
             connection =>

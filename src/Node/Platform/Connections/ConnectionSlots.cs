@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Platform.Connections;
 /// would evict each other before their first request is read.
 /// 2. Those that were used, and have been idle for a second, the longest idle first.
 /// 3. The newest unused ones, once they are a second old.
+/// A connection whose first bytes wait for the server is in none of these, because that delay is the node's own.
 /// </remarks>
 internal sealed partial class ConnectionSlots(string port, int max, TimeProvider time, ILogger log)
 {
@@ -38,6 +39,9 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     private long _closed;
     private long _rejected;
     private long _lastWarningAt;
+
+    /// <summary>Since when new connections have found nothing to close; null once one got a slot.</summary>
+    private long? _blockedSince;
 
     /// <summary>Completed when a connection leaves, to wake the caller that waits for a slot.</summary>
     private TaskCompletionSource? _slotFreed;
@@ -87,6 +91,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             return null;
         }
 
+        _blockedSince = null;
         var tracked = new TrackedConnection(connection, this, time, memory)
         {
             Input = UnreadInput?.Open(connection.ConnectionId),
@@ -119,7 +124,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
         Taken < max && memory?.TryResize(NodeBudgets.ConnectionBytes) != false;
 
     /// <summary>Closes idle connections until <see cref="TryReserve"/> succeeds.</summary>
-    /// <returns>False if every connection is busy, or was a moment ago.</returns>
+    /// <returns>False if every connection is busy, or keeps getting requests.</returns>
     private async ValueTask<bool> TryMakeRoomAsync(Reservation? memory)
     {
         do
@@ -135,7 +140,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
 
             var idle = FindIdleLongestFirst();
             var neverUsed = idle.FindAll(tracked => !tracked.WasUsed);
-            CloseFirstFew(InClosingOrder(idle, neverUsed));
+            CloseFirstFew(InClosingOrder(idle, neverUsed).Where(static tracked => !tracked.IsQueued));
             if (Volatile.Read(ref _closing) != 0)
             {
                 await slotFreed.Task;
@@ -145,7 +150,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
                 // The closed connections have released their slots already.
                 return true;
             }
-            else if (neverUsed.Count > 0)
+            else if (neverUsed.Count > 0 || (idle.Count > 0 && MayWaitForUsed()))
             {
                 // These are still too new to close. Within a second, each is either used or can be closed.
                 await Task.Delay(_retryDelay, time);
@@ -158,6 +163,12 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
 
         return true;
     }
+
+    /// <summary>
+    /// New connections share one wait. If each had its own, those behind it in the port's backlog would hang while
+    /// clients keep all slots in use.
+    /// </summary>
+    private bool MayWaitForUsed() => time.GetElapsedTime(_blockedSince ??= time.GetTimestamp()) <= _minIdleTime;
 
     private List<TrackedConnection> FindIdleLongestFirst() =>
         [

@@ -59,6 +59,9 @@ internal sealed class TrackedConnection(
     /// <summary>Whether a request is in progress on it.</summary>
     public bool IsBusy => Volatile.Read(ref _activeRequests) > 0;
 
+    /// <summary>Whether its first bytes have arrived, and the server has not begun to read them.</summary>
+    public bool IsQueued { get; set; }
+
     /// <summary>Whether it is being closed to free its slot.</summary>
     public bool IsClosing { get; set; }
 

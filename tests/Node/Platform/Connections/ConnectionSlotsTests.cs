@@ -1,6 +1,9 @@
+using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using RaftCluster.Node.Http.Listening;
 using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Tests.Node.Platform.Connections;
@@ -52,15 +55,60 @@ public sealed class ConnectionSlotsTests
         (await places.AcquireAsync(busy))!.Begin();
         var held = idle.Held = (await places.AcquireAsync(idle))!;
         held.Begin();
+        Assert.Null(await places.AcquireAsync(late));
         held.End();
 
         // It was used a moment ago: its client may be about to ask again.
-        Assert.Null(await places.AcquireAsync(late));
+        var next = places.AcquireAsync(new Connection()).AsTask();
+        Assert.Equal((false, false), (idle.IsAborted, next.IsCompleted));
         time.Advance(TimeSpan.FromSeconds(2));
-        Assert.NotNull(await places.AcquireAsync(new Connection()));
+        Assert.NotNull(await next);
 
         Assert.Equal((false, true, true), (busy.IsAborted, idle.IsAborted, late.IsAborted));
         Assert.Equal((2, 1, 1), (places.Taken, places.Closed, places.Rejected));
+    }
+
+    [Fact]
+    public async Task New_ones_wait_only_once_for_a_connection_that_stays_in_use()
+    {
+        var time = new FakeTimeProvider();
+        var places = new ConnectionSlots("http", 1, time, NullLogger.Instance);
+        var used = new Connection();
+        var held = (await places.AcquireAsync(used))!;
+        held.Begin();
+        held.End();
+
+        var first = places.AcquireAsync(new Connection()).AsTask();
+        held.Begin();
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.Null(await first);
+        held.End();
+
+        var second = places.AcquireAsync(new Connection()).AsTask();
+        Assert.Equal((true, false), (second.IsCompleted, used.IsAborted));
+        Assert.Null(await second);
+    }
+
+    [Fact]
+    public async Task Request_that_waits_for_the_server_keeps_its_connection()
+    {
+        var stop = TestContext.Current.CancellationToken;
+        var places = new ConnectionSlots("http", 2, TimeProvider.System, NullLogger.Instance);
+        var sockets = new BoundedTransport(BareServer.CreateSocketTransport(NullLoggerFactory.Instance, 4096), places);
+        await using var port = new SharedPort([], TimeProvider.System);
+        var listener = port.Start(await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0), stop));
+        using TcpClient asking = new(),
+            silent = new(),
+            late = new();
+        await asking.Client.ConnectAsync(listener.EndPoint, stop);
+        await asking.Client.SendAsync("GET / HTTP/1.1\r\n\r\n"u8.ToArray(), stop);
+        await using var queued = (TrackedConnection)(await listener.AcceptAsync(stop))!;
+
+        await silent.Client.ConnectAsync(listener.EndPoint, stop);
+        await late.Client.ConnectAsync(listener.EndPoint, stop);
+
+        await Eventually.HoldsAsync("a connection is closed", () => places.Closed == 1);
+        Assert.False(queued.IsClosing);
     }
 
     [Theory]
