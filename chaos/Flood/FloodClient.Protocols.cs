@@ -9,6 +9,7 @@ namespace RaftCluster.Chaos.Flood;
 internal sealed partial class FloodClient
 {
     private const string TooManyRequests = "etcdserver: too many requests";
+    private const int MaxConnects = 3;
 
     /// <summary>
     /// A node may close connections that have sent no request yet, so only a few are in that state at once.
@@ -45,8 +46,7 @@ internal sealed partial class FloodClient
     /// <summary>Sends the head and half of a short body on an HTTP/1.1 connection of its own.</summary>
     public async Task StallAsync(Attempt attempt, string target)
     {
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, attempt.Node.Port, End);
+        using var socket = await OpenAsync(attempt.Node.Port, End);
         var head =
             $"POST {target} HTTP/1.1\r\nHost: {attempt.Node.Authority}\r\nAuthorization: Bearer {token}\r\n"
             + "Content-Type: application/json\r\nContent-Length: 8000\r\n\r\n";
@@ -74,7 +74,7 @@ internal sealed partial class FloodClient
     /// <summary>Sends a body with a GET, which reads none, on an HTTP/2 connection of its own.</summary>
     public async Task SendUnreadAsync(Attempt attempt, string target, byte[] body)
     {
-        using var http = new HttpMessageInvoker(new SocketsHttpHandler { UseProxy = false });
+        using var http = NewHttp();
         using var request = NewRequest(attempt, "GET", target, FloodWire.Unfinished(body));
         using var response = await http.SendAsync(request, End);
         await FinishAsync(response, reads: true);
@@ -153,8 +153,7 @@ internal sealed partial class FloodClient
     /// <summary>Opens a connection and ends no request. The node's only way to reject that is to close it.</summary>
     public async Task IdleAsync(Attempt attempt, byte[] start)
     {
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, attempt.Node.Port, End);
+        using var socket = await OpenAsync(attempt.Node.Port, End);
         try
         {
             _ = await socket.SendAsync(start, End);
@@ -166,6 +165,45 @@ internal sealed partial class FloodClient
         }
 
         CountOverload("closed");
+    }
+
+    private static HttpMessageInvoker NewHttp() =>
+        new(
+            new SocketsHttpHandler
+            {
+                UseProxy = false,
+                EnableMultipleHttp2Connections = true,
+                ConnectCallback = static async (target, stop) =>
+                    new NetworkStream(await OpenAsync(target.DnsEndPoint.Port, stop), ownsSocket: true),
+            }
+        );
+
+    /// <summary>
+    /// A full node closes a silent connection, and this busy process may learn of that together with the connect. It
+    /// has sent nothing that could be judged then, so it connects again.
+    /// </summary>
+    private static async Task<Socket> OpenAsync(int port, CancellationToken stop)
+    {
+        for (var connects = 1; ; connects++)
+        {
+            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+            try
+            {
+                await socket.ConnectAsync(IPAddress.Loopback, port, stop);
+                return socket;
+            }
+            catch (Exception failed)
+            {
+                socket.Dispose();
+                if (
+                    connects == MaxConnects
+                    || failed is not SocketException { SocketErrorCode: SocketError.ConnectionReset }
+                )
+                {
+                    throw;
+                }
+            }
+        }
     }
 
     private HttpRequestMessage NewRequest(Attempt attempt, string verb, string target, HttpContent? body) =>

@@ -12,10 +12,7 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
-    private readonly HttpMessageInvoker _http = new(
-        new SocketsHttpHandler { UseProxy = false, EnableMultipleHttp2Connections = true }
-    );
-
+    private readonly HttpMessageInvoker _http = NewHttp();
     private readonly CancellationTokenSource _end = new();
     private readonly List<Task> _attempts = [];
     private readonly ConcurrentDictionary<string, int> _outcomes = new();
