@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Leases;
@@ -14,14 +13,12 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
+/// <summary>
+/// The services that the core's requests share. One that only a protocol or a feature uses belongs to that project.
+/// </summary>
 internal class NodeServices
 {
     private readonly List<object> _featureServices = [];
-
-    public NodeServices() => Session = new NodeSession(this);
-
-    /// <summary>The session of all clients that have no session tokens.</summary>
-    public NodeSession Session { get; }
 
     public required NodeOptions Options { get; init; }
 
@@ -56,37 +53,21 @@ internal class NodeServices
 
     public required LeaseService Leases { get; init; }
 
-    /// <summary>Lets requests wait for a lock, on the leader.</summary>
-    public required LockQueue LockQueue { get; init; }
-
-    /// <summary>Removes waiters from the queues of locks when they stop waiting.</summary>
-    public required LockExits LockExits { get; init; }
-
-    /// <summary>Tracks the open lock requests, to detect waiters that have disconnected.</summary>
-    public required LockVisits LockVisits { get; init; }
+    public required LockWaiters Locks { get; init; }
 
     public required Definitions Definitions { get; init; }
 
     /// <summary>The free space on this node's disk; null when it is not monitored.</summary>
     public NodeSpace? Space { get; init; }
 
-    /// <summary>The log of administrators' requests; null if there is none.</summary>
-    public AuditLog? Audit { get; init; }
-
     /// <summary>Identifies callers; null when no tokens are required.</summary>
     public Authenticator? Authenticator { get; init; }
-
-    /// <summary>What each caller uses of this node, and may still use.</summary>
-    public required CallerAccounts Accounts { get; set; }
 
     /// <summary>Serves tables without a leader; null where there can be none.</summary>
     public ILeaderlessTables? Leaderless { get; set; }
 
     /// <summary>The node's measurements of itself.</summary>
     public required NodeDiagnosis Diagnosis { get; init; }
-
-    /// <summary>Gives reads the remaining time of their rows' leases.</summary>
-    public LeaseTimes LeaseTimes { get; } = new();
 
     public WriteMemoryLimits WriteMemoryLimits { get; } = new();
 
@@ -100,9 +81,6 @@ internal class NodeServices
 
     /// <summary>Decides what a token that is limited to some rows may do with a lease.</summary>
     public LeaseScopes LeaseScopes { get; } = new();
-
-    /// <summary>Derives token secrets from passwords.</summary>
-    public Passwords Passwords { get; } = new(TimeProvider.System);
 
     /// <summary>Its feature sets it before the node listens.</summary>
     public ISites Sites { get; set; } = null!;

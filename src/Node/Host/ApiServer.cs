@@ -1,4 +1,3 @@
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Http.Listening;
@@ -25,7 +24,7 @@ internal sealed class ApiServer(
     /// </summary>
     private static readonly TimeSpan _gracePeriod = TimeSpan.FromMilliseconds(250);
 
-    internal NodeServices Node => api;
+    internal Http.HttpServices Node => api;
 
     internal ChangeHub Feeds => api.Feeds;
 

@@ -98,10 +98,7 @@ internal sealed partial class NodeHost
             Health = health,
             Feeds = feeds,
             Leases = leases,
-
-            LockQueue = new LockQueue(leases, store),
-            LockExits = new LockExits(consensus, store),
-            LockVisits = new LockVisits(consensus, new LockQueue(leases, store), time),
+            Locks = new LockWaiters(consensus, store, leases, time),
             Definitions = definitions,
             Space = space,
             Audit = audit,

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Connections;
@@ -12,6 +13,15 @@ internal sealed class HttpServices : NodeServices
 
     /// <summary>Sends requests to other nodes, such as writes to the leader.</summary>
     public required Forwarder Forwarder { get; init; }
+
+    /// <summary>The log of administrators' requests; null if there is none.</summary>
+    public AuditLog? Audit { get; init; }
+
+    /// <summary>What each caller uses of this node, and may still use.</summary>
+    public required CallerAccounts Accounts { get; set; }
+
+    /// <summary>Gives reads the remaining time of their rows' leases.</summary>
+    public LeaseTimes LeaseTimes { get; } = new();
 
     public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets) { Time = Time };
 

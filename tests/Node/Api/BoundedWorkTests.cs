@@ -168,7 +168,7 @@ public sealed class BoundedWorkTests
     {
         await using var node = await StartAsync();
         var services = node.Node.Services;
-        var others = Enumerable.Range(0, 100).Select(at => services.LockVisits.Enter("busy", $"other{at}")).ToList();
+        var others = Enumerable.Range(0, 100).Select(at => services.Locks.Visits.Enter("busy", $"other{at}")).ToList();
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         var holding = services.WriteThrottle.RunAsync(
@@ -187,14 +187,14 @@ public sealed class BoundedWorkTests
         await holding;
         await waiter;
         others.ForEach(visit => visit.Dispose());
-        await Eventually.HoldsAsync("nothing is counted", () => services.LockVisits.BytesOfQueue("busy") == 0);
+        await Eventually.HoldsAsync("nothing is counted", () => services.Locks.Visits.BytesOfQueue("busy") == 0);
     }
 
     [Fact]
     public async Task Scrape_of_the_metrics_waits_for_a_turn()
     {
         await using var node = await StartAsync();
-        var turns = ((RaftCluster.Node.Http.HttpServices)node.Node.Services).ScrapeQueue;
+        var turns = node.Node.Services.ScrapeQueue;
         Assert.True(await turns.EnterAsync("other", cost: 1, TestContext.Current.CancellationToken));
 
         var scrape = node.SendAsync("GET /metrics");

@@ -92,7 +92,7 @@ public sealed partial class EveryTaskTests
 
     private static async Task GiveUpLocksAsync(GuardedNode node)
     {
-        var (exits, visits) = (node.Node.Services.LockExits, node.Node.Services.LockVisits);
+        var (exits, visits) = (node.Node.Services.Locks.Exits, node.Node.Services.Locks.Visits);
         await node.DoAsync("PUT /v1/locks/l?ttl=1h&owner=holder");
 
         Assert.IsType<LockExit.Unknown>(await exits.LeaveAsync("l", "waiter", Cancellation));

@@ -28,7 +28,7 @@ public sealed class FloodCoverageTests
     public async Task Every_grpc_method_that_stays_open_has_a_case()
     {
         await using var node = await TestNode.LeaderAsync();
-        var methods = new EtcdMethods((HttpServices)node.Services).Grpc;
+        var methods = new EtcdMethods(node.Services).Grpc;
 
         var open = methods.Where(static method => method.Value.StaysOpen).Select(static method => method.Key).ToList();
 

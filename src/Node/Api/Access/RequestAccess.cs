@@ -230,7 +230,7 @@ internal static class RequestAccess
 
     /// <summary>Checks the release of a lock, and the rows that it will no longer guard.</summary>
     public static Problem? CheckRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
-        CheckLock(caller, name, dropsGuards ? request.Node.LockQueue.Read(name).Row?.Guards ?? [] : []);
+        CheckLock(caller, name, dropsGuards ? request.Node.Locks.Queue.Read(name).Row?.Guards ?? [] : []);
 
     /// <summary>Checks the locks whose names have a prefix.</summary>
     public static Problem? CheckLocks(Caller caller, byte[]? prefix) =>

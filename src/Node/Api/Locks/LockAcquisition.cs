@@ -80,14 +80,14 @@ internal sealed class LockAcquisition : Write, IDisposable
         Deadline deadline
     )
     {
-        _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner, GuardBytes);
+        _visit ??= Node.Locks.Visits.Enter(_acquire.Name, _acquire.Owner, GuardBytes);
         // If an abandoned lease of this owner is being ended, wait for that. Otherwise the owner could be told that it
         // holds the lock by that lease.
         await _visit.Admitted;
         // After a pause of the node, the client may have disconnected long ago.
         request.Aborted.ThrowIfCancellationRequested();
         // Work is the number of bytes that the write costs. Joining the queue rewrites the lock's row with all waiters.
-        request.Cost.MeasureAnew(_acquire.Queue ? Node.LockVisits.BytesOfQueue(_acquire.Name) : 0);
+        request.Cost.MeasureAnew(_acquire.Queue ? Node.Locks.Visits.BytesOfQueue(_acquire.Name) : 0);
         return await base.DecideAsync(request, key, deadline);
     }
 
@@ -148,7 +148,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         );
         try
         {
-            switch (await Node.LockQueue.WaitAsync(_acquire.Name, _acquire.Owner, expiry.Token))
+            switch (await Node.Locks.Queue.WaitAsync(_acquire.Name, _acquire.Owner, expiry.Token))
             {
                 case LockWaitResult.Holds granted when _request.Aborted.IsCancellationRequested:
                     return Abandon(granted.Lease);
@@ -232,7 +232,7 @@ internal sealed class LockAcquisition : Write, IDisposable
 
         // The time is up. Leaving the queue is a write of its own, with the node's default timeout.
         using var deadline = Deadline.Start(Node.Options.Wait, Node);
-        switch (await Node.LockExits.LeaveAsync(_acquire.Name, _acquire.Owner, deadline.Token))
+        switch (await Node.Locks.Exits.LeaveAsync(_acquire.Name, _acquire.Owner, deadline.Token))
         {
             case LockExit.Holds holds:
                 return await ConfirmAsync(
@@ -346,7 +346,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         _visit?.Responded();
         _request.DiscardStoredOutcome();
-        var (row, revision) = Node.LockQueue.Read(_acquire.Name);
+        var (row, revision) = Node.Locks.Queue.Read(_acquire.Name);
         var lost =
             $"the lock was acquired under this key with fence {fence}, "
             + $"and it is no longer held with that fence; retry with another key";

@@ -22,7 +22,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     )
     {
         // First remove the waiters whose clients are gone, so that the lock does not pass to one of them.
-        await request.Node.LockVisits.SkipGoneAsync(release.Name);
+        await request.Node.Locks.Visits.SkipGoneAsync(release.Name);
         return await base.DecideAsync(request, key, deadline);
     }
 
@@ -75,7 +75,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([queued.Lease], Term: 0)));
 
         // Every node rewrites the lock's row with its whole queue, so the write throttle charges that length too.
-        request.Cost.MeasureAnew(request.Node.LockVisits.BytesOfQueue(release.Name));
+        request.Cost.MeasureAnew(request.Node.Locks.Visits.BytesOfQueue(release.Name));
         if (await request.Node.WriteThrottle.ProposeAsync(request, end, deadline) is Proposal.Done done)
         {
             return new Result.LockReleased(done.Outcome.Revision);

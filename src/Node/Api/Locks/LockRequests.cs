@@ -12,7 +12,7 @@ internal static class LockRequests
 {
     /// <summary>Whether this node's rows show an owner as a lock's holder, or in its queue.</summary>
     public static bool HoldsOrWaits(RequestContext request, string name, string owner) =>
-        request.Node.LockQueue.Read(name).Row is { } row
+        request.Node.Locks.Queue.Read(name).Row is { } row
         && (row.Holder?.Owner == owner || row.Waiters.Any(waiter => waiter.Owner == owner));
 
     public const int MaxGuards = 16;
@@ -85,5 +85,5 @@ internal static class LockRequests
     /// Whether the lock already has this guard. An existing guard is accepted even if it ends in <c>*</c>.
     /// </summary>
     private static bool IsGuarded(NodeServices node, string name, string table, string prefix) =>
-        name.Length > 0 && node.LockQueue.Read(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
+        name.Length > 0 && node.Locks.Queue.Read(name).Row?.Guards.Contains(new Guard(table, prefix)) is true;
 }

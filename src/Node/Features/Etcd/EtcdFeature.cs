@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Operations.Metrics;
 
@@ -17,6 +18,8 @@ internal sealed class EtcdFeature : IFeature
         var meters = new EtcdMeters(writer);
         metrics.Add(writer, meters);
         node.Add(meters);
+        node.Add(new NodeSession(node));
+        node.Add(new Passwords(TimeProvider.System));
         node.Etcd = new EtcdProtocol(meters);
         if (node.Options.EtcdMetrics)
         {

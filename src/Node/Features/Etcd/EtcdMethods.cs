@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Etcd.Access;
 using RaftCluster.Node.Features.Etcd.Elections;
 using RaftCluster.Node.Features.Etcd.Leases;
@@ -23,31 +24,41 @@ internal sealed class EtcdMethods
 
     public EtcdMethods(Http.HttpServices api)
     {
+        var session = api.Get<NodeSession>();
+        var passwords = api.Get<Passwords>();
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
-        var proposals = new EtcdProposals(api);
+        var proposals = new EtcdProposals(session, api.Store);
         _maxRequestLength = api.Options.EtcdMaxRequest;
-        var reads = new EtcdReads(api, proposals);
+        var reads = new EtcdReads(api.Consensus, api.Health, session, api.Store, proposals);
         var ranges = new RangeService(headers, reads);
-        var transactions = new TransactionService(api, headers, proposals, reads);
-        var rows = new KeyValueService(api, headers, proposals, reads, transactions);
+        var transactions = new TransactionService(api.Options, session, headers, proposals, reads);
+        var rows = new KeyValueService(api, session, headers, proposals, reads, transactions);
         AddRows(ranges, rows, transactions);
         Add(
             "Watch/Watch",
             "watch",
-            new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync())
+            new StreamMethod(
+                (call, stream) => new WatchStream(api, session, headers, proposals, call, stream).RunAsync()
+            )
         );
-        var leases = new EtcdLeaseService(api, headers, proposals, reads);
+        var leases = new EtcdLeaseService(session, api.Store, api.WriteMemoryLimits, headers, proposals, reads);
         var renewals = new LeaseRenewals(api, headers, reads);
         AddLeases(leases, renewals);
-        var claims = new Claims(api, transactions, leases, renewals);
+        var claims = new Claims(api.Feeds, api.LongReads, session, api.Time, transactions, leases, renewals);
         AddLocks(new LockService(claims, rows));
-        AddElections(new ElectionService(api, headers, claims, ranges));
-        AddMaintenance(new MaintenanceService(api, headers, proposals), new SnapshotService(api, headers));
-        AddCluster(new ClusterService(api, headers, reads));
+        AddElections(new ElectionService(api.Feeds, api.Time, headers, claims, ranges));
+        AddMaintenance(
+            new MaintenanceService(api, session, headers, proposals),
+            new SnapshotService(api, session, headers)
+        );
+        AddCluster(new ClusterService(api.Consensus, api.Options, headers, reads));
         AddMigration(new MigrationService(proposals));
         AddHealth(new HealthService(api));
-        var access = new AccessRows(api, proposals, reads);
-        AddUsers(new AuthService(api, headers, reads), new UserService(api, headers, access));
+        var access = new AccessRows(session, proposals, reads);
+        AddUsers(
+            new AuthService(api.Authenticator, passwords, headers, reads),
+            new UserService(api.Authenticator, passwords, headers, access)
+        );
         AddRoles(new RoleService(headers, access));
         AssignAuditActions();
         Grpc = _byGrpc.ToFrozenDictionary(StringComparer.Ordinal);

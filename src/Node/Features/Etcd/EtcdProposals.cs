@@ -19,7 +19,7 @@ namespace RaftCluster.Node.Features.Etcd;
 /// - with the status OK, which carries the leader's complete <see cref="EtcdStatus.Response"/>.
 /// The last two are both returned as <c>Rejection</c>, because the handler just returns either.
 /// </remarks>
-internal sealed class EtcdProposals(NodeServices api)
+internal sealed class EtcdProposals(NodeSession session, IStateMachine store)
 {
     /// <summary>
     /// The call that a follower forwards if the leader itself must raise the cluster to revision 1. etcd's API has no
@@ -41,7 +41,7 @@ internal sealed class EtcdProposals(NodeServices api)
     /// <returns>Why the cluster stays at 0; null on success.</returns>
     public async ValueTask<EtcdStatus?> EnsureFirstRevisionAsync(EtcdCall call)
     {
-        if (api.Store.Applied.Revision > 0)
+        if (store.Applied.Revision > 0)
         {
             return null;
         }
@@ -99,7 +99,7 @@ internal sealed class EtcdProposals(NodeServices api)
             _ => null,
         };
         // Without a response there is no revision, and recording 0 changes nothing.
-        api.Session.Acknowledge(header?.Revision ?? 0);
+        session.Acknowledge(header?.Revision ?? 0);
         return status;
     }
 
@@ -119,7 +119,7 @@ internal sealed class EtcdProposals(NodeServices api)
             return (null, EtcdRejections.OfAny(Rejections.OfProposal(proposal, isRetryable: false)));
         }
 
-        api.Session.Acknowledge(done.Outcome.Revision);
+        session.Acknowledge(done.Outcome.Revision);
         return EtcdRejections.Of(done.Outcome) is { } rejection ? (null, rejection) : (done.Outcome, null);
     }
 
@@ -143,7 +143,7 @@ internal sealed class EtcdProposals(NodeServices api)
             return failure;
         }
 
-        return await api.Session.WaitForAsync(outcome?.Revision ?? 1, call.Deadline.Token)
+        return await session.WaitForAsync(outcome?.Revision ?? 1, call.Deadline.Token)
             ? EtcdStatus.Ok
             : EtcdStatus.TimedOut;
     }

@@ -18,7 +18,7 @@ internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
     public bool Accepts(HttpRequest request, string path) => EtcdServer.Matches(request, path);
 
     public ValueTask RespondAsync(Call call, string path) =>
-        (_server ??= new EtcdServer(call.Api)).RespondAsync(call, path);
+        (_server ??= new EtcdServer(call.Api, call.Api.Get<NodeSession>())).RespondAsync(call, path);
 
     public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
         EtcdAccess.ReadCredentials(request, security);

@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd;
@@ -13,15 +14,21 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <param name="proposals">
 /// Raises a new cluster to revision 1, because to etcd's clients the revision 0 means "no revision".
 /// </param>
-internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
+internal sealed class EtcdReads(
+    IConsensus consensus,
+    Health health,
+    NodeSession session,
+    IStateMachine store,
+    EtcdProposals proposals
+)
 {
-    public IRowReader Read() => api.Session.Read();
+    public IRowReader Read() => session.Read();
 
     /// <summary>Waits until this node has applied every write that was acknowledged before the request.</summary>
     /// <returns>The error if that can't be confirmed; null on success.</returns>
     public async ValueTask<EtcdStatus?> ConfirmAsync(EtcdCall call)
     {
-        if (await api.Session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
+        if (await session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
         {
             return EtcdStatus.TimedOut;
         }
@@ -33,8 +40,8 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
 
     /// <summary>Whether the leader must serve a read, because this learner lacks the rows or is far behind.</summary>
     public bool NeedsLeader(bool isLocal) =>
-        api.Consensus.Leadership is { Role: Role.Learner } leadership
-        && (leadership.IsRebuilding || (!isLocal && api.Health.IsTooStale));
+        consensus.Leadership is { Role: Role.Learner } leadership
+        && (leadership.IsRebuilding || (!isLocal && health.IsTooStale));
 
     /// <summary>Has the leader serve a read. Should this node lead by then, the client must retry.</summary>
     public static ValueTask<Reply> ForwardAsync(EtcdCall call, LeaderMethod method, IMessage request) =>
@@ -51,17 +58,17 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
         if (isLocal)
         {
             // Wait only for the writes that this node has acknowledged, so that a client sees its own.
-            await api.Session.CatchUpAsync();
+            await session.CatchUpAsync();
 
             // At revision 0, continue below to raise the revision. But that needs a leader, and a local read must work
             // without one.
-            if (api.Store.Applied.Revision > 0 || api.Consensus.Leadership.Leader is null)
+            if (store.Applied.Revision > 0 || consensus.Leadership.Leader is null)
             {
                 return null;
             }
         }
 
-        if (await api.Session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
+        if (await session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
         {
             // A local read is served even if the leader could not confirm it.
             return isLocal ? null : EtcdStatus.TimedOut;

@@ -20,7 +20,7 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <c>ServeAsync</c>. Each records the method and its status in <c>call.Etcd</c>, for the request's metrics. A public
 /// method is one that needs no token.
 /// </remarks>
-internal sealed class EtcdServer(Http.HttpServices api)
+internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
 {
     private const string GrpcRoot = "/etcdserverpb.";
     private const int MaxPublicMessageLength = 64 << 10;
@@ -34,9 +34,9 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private readonly DecodeLimiter _decodeLimiter = new();
     private readonly EtcdMethods _methods = new(api);
-    private readonly EtcdAccess _access = new(api);
+    private readonly EtcdAccess _access = new(api.Authenticator);
     private readonly int _maxMessageLength = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
-    private readonly Probes _probes = new(api);
+    private readonly Probes _probes = new(api, session);
     private readonly EtcdUsageMarker _usageMarker = new(api);
 
     public static bool Matches(HttpRequest request, string path) =>
@@ -377,7 +377,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             if (
                 call.NeedsLeader
                 && api.Consensus.Leadership.Leader is null
-                && !await api.Session.HasLeaderSoonAsync(EtcdLimits.MaxLeaderless, deadline)
+                && !await session.HasLeaderSoonAsync(EtcdLimits.MaxLeaderless, deadline)
             )
             {
                 return EtcdStatus.NoLeader;

@@ -16,7 +16,7 @@ public sealed class AtMostOnceTests
     public async Task No_status_makes_a_client_send_a_started_write_again()
     {
         await using var node = await TestNode.LeaderAsync();
-        var methods = new EtcdMethods((HttpServices)node.Services).Grpc.Values;
+        var methods = new EtcdMethods(node.Services).Grpc.Values;
         var named = typeof(EtcdStatus)
             .GetFields(BindingFlags.Public | BindingFlags.Static)
             .Select(static field => (EtcdStatus)field.GetValue(null)!);

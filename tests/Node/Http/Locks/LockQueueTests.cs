@@ -172,7 +172,7 @@ public sealed class LockQueueTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
         await Eventually.HoldsAsync(
             "y is gone",
-            () => node.Services.LockVisits.IsGone("a", "y") || !Waiters(node).Contains("y")
+            () => node.Services.Locks.Visits.IsGone("a", "y") || !Waiters(node).Contains("y")
         );
 
         var released = await node.SendAsync("DELETE", "/v1/locks/a?owner=x");

@@ -269,7 +269,7 @@ public sealed class SlicedResponseTests
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", new string('v', 1 << 20));
         var room = node.Services.Budgets.Responses;
-        ((HttpServices)node.Services).LongestStall = TimeSpan.FromMilliseconds(50);
+        node.Services.LongestStall = TimeSpan.FromMilliseconds(50);
         using var request = new HttpRequestMessage(new HttpMethod(verb), target)
         {
             Version = node.Http2.DefaultRequestVersion,

@@ -97,7 +97,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
     [Fact]
     public async Task List_of_tables_without_room_is_rejected_before_it_is_made()
     {
-        var api = (HttpServices)_node.Services;
+        var api = _node.Services;
         var listed = new Result.TablesListed(2, 2, [.. Enumerable.Repeat((Find("a")!, default(TableSize?)), 100)]);
         var http = new DefaultHttpContext { Request = { Method = "GET" } };
         var call = new Call(http, api, RequestTarget.Of("/v1/tables"));

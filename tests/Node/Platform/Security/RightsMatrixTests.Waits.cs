@@ -106,7 +106,7 @@ public sealed partial class RightsMatrixTests
         await Eventually.HoldsAsync(
             "both wait",
             async () =>
-                node.Node.Services.LockQueue.Read("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2
+                node.Node.Services.Locks.Queue.Read("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2
         );
 
         await node.DoAsync("DELETE /v1/tokens/t");

@@ -124,7 +124,7 @@ public sealed partial class RightsMatrixTests
     {
         await using var node = await StartAsync();
 
-        var methods = new EtcdMethods((HttpServices)node.Node.Services).Grpc.Values;
+        var methods = new EtcdMethods(node.Node.Services).Grpc.Values;
 
         Assert.All(
             methods.Where(method => method.Action is not null),

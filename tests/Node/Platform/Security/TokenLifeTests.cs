@@ -16,7 +16,7 @@ public sealed class TokenLifeTests
         var waiting = node.SendAsync("PUT /v1/locks/job?owner=second&ttl=1h&wait=60s", token);
         await node.Node.WhenRowsAsync(
             "it waits",
-            () => node.Node.Services.LockQueue.Read("job").Row?.Waiters.Length == 1
+            () => node.Node.Services.Locks.Queue.Read("job").Row?.Waiters.Length == 1
         );
 
         await node.DoAsync("DELETE /v1/tokens/t");

@@ -78,7 +78,7 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
         // Without its threads, it runs reads on the thread pool.
         server.Node.LongReads.Dispose();
         HistoryHolders = server.Node.HistoryHolders;
-        Dispatcher = new Dispatcher((HttpServices)server.Node);
+        Dispatcher = new Dispatcher(server.Node);
     }
 
     public void Kill()

@@ -19,7 +19,7 @@ internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormat
 }
 
 /// <summary>Reads and edits the system rows that store users and roles, for etcd's Auth service.</summary>
-internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, EtcdReads reads)
+internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, EtcdReads reads)
 {
     /// <summary>etcd's name for the role that may do everything.</summary>
     public const string Root = "root";
@@ -121,7 +121,7 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
             if (outcome is Outcome.Transacted { Succeeded: true })
             {
                 // The next request on this node must see the new rights.
-                await api.Session.CatchUpAsync();
+                await session.CatchUpAsync();
                 return Reply.Of(response);
             }
         }

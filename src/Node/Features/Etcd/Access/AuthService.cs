@@ -8,19 +8,20 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// The login methods of etcd's <c>Auth</c> service. An etcd user is the name of a token, and the password is either the
 /// token's secret or a password from which that secret is derived. The responses show no rows, so their revision is 0.
 /// </summary>
-internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdReads reads)
+internal sealed class AuthService(
+    Authenticator? authenticator,
+    Passwords passwords,
+    EtcdHeaders headers,
+    EtcdReads reads
+)
 {
     /// <summary>Reports whether clients need to log in.</summary>
     public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>
-        new(
-            Reply.Of(
-                new AuthStatusResponse { Header = headers.At(revision: 0), Enabled = api.Authenticator is not null }
-            )
-        );
+        new(Reply.Of(new AuthStatusResponse { Header = headers.At(revision: 0), Enabled = authenticator is not null }));
 
     public async ValueTask<Reply> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        if (api.Authenticator is not { } authenticator)
+        if (authenticator is null)
         {
             return EtcdStatus.AuthenticationOff;
         }
@@ -84,7 +85,7 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
         }
 
         var address = call.Http.Http.Connection.RemoteIpAddress?.ToString() ?? "";
-        var (secret, isBusy) = await api.Passwords.VerifyAsync(
+        var (secret, isBusy) = await passwords.VerifyAsync(
             request.Name,
             user,
             request.Password,
@@ -97,7 +98,7 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             return (Reply)EtcdStatus.TooManyRequests;
         }
 
-        return secret is not null && !api.Authenticator!.HasExpired(user)
+        return secret is not null && !authenticator!.HasExpired(user)
             ? Reply.Of(
                 new AuthenticateResponse { Header = headers.At(revision: 0), Token = $"{request.Name}.{secret}" }
             )

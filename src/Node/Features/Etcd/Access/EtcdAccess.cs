@@ -6,7 +6,7 @@ using RaftCluster.Node.Platform.Security;
 namespace RaftCluster.Node.Features.Etcd.Access;
 
 /// <summary>Authenticates etcd clients, and rejects bad credentials with the statuses that etcd uses.</summary>
-internal sealed class EtcdAccess(NodeServices api)
+internal sealed class EtcdAccess(Authenticator? authenticator)
 {
     private const string Scheme = "Bearer ";
 
@@ -28,7 +28,7 @@ internal sealed class EtcdAccess(NodeServices api)
     /// <returns>The caller or the rejection. Both are null if the node requires no tokens.</returns>
     public async ValueTask<(Caller? Caller, EtcdStatus? Rejection)> AuthenticateAsync(Credentials credentials)
     {
-        if (api.Authenticator is not { } authenticator)
+        if (authenticator is null)
         {
             return (null, null);
         }

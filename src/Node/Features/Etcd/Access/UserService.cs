@@ -17,7 +17,12 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// another site uses such a token to replicate shared tables. A token's <c>On</c> limits it to some keys, unless it is
 /// empty. An edit returns a <see cref="RowEdit"/>: the new row, or a rejection, which converts to one implicitly.
 /// </remarks>
-internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessRows rows)
+internal sealed class UserService(
+    Authenticator? authenticator,
+    Passwords passwords,
+    EtcdHeaders headers,
+    AccessRows rows
+)
 {
     private static readonly EtcdStatus _setByOption = new(
         StatusCode.FailedPrecondition,
@@ -38,11 +43,11 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     /// controls it. The authenticator is null when authentication is off.
     /// </summary>
     public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
-        new(api.Authenticator is null ? _setByOption : Reply.Of(new AuthEnableResponse { Header = NewHeader() }));
+        new(authenticator is null ? _setByOption : Reply.Of(new AuthEnableResponse { Header = NewHeader() }));
 
     /// <inheritdoc cref="EnableAsync"/>
     public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
-        new(api.Authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = NewHeader() }));
+        new(authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = NewHeader() }));
 
     /// <summary>Creates a token, which at first may only monitor the cluster.</summary>
     public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)
@@ -69,7 +74,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
         // A user who signs in by certificate gets a random password that is never revealed. A token stores only the
         // hash. Its property Password has the salt and the number of rounds, not the password.
-        var (hash, salt) = await api.Passwords.HashAsync(
+        var (hash, salt) = await passwords.HashAsync(
             isByCertificate ? TokenRow.NewSecret() : request.Password,
             call.Deadline.Token
         );
@@ -132,7 +137,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return request.HashedPassword.Length > 0 ? _hashedPassword : _emptyPassword;
         }
 
-        var (hash, salt) = await api.Passwords.HashAsync(request.Password, call.Deadline.Token);
+        var (hash, salt) = await passwords.HashAsync(request.Password, call.Deadline.Token);
         return await EditAsync(
             call,
             request.Name,

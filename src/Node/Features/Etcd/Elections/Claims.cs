@@ -2,6 +2,8 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Changes;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Leases;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -20,7 +22,10 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="leases">Creates leases for clients that supply none.</param>
 /// <param name="renewals">Keeps those leases alive.</param>
 internal sealed class Claims(
-    NodeServices api,
+    ChangeHub feeds,
+    LongReads longReads,
+    NodeSession session,
+    TimeProvider time,
     TransactionService transactions,
     EtcdLeaseService leases,
     LeaseRenewals renewals
@@ -31,7 +36,7 @@ internal sealed class Claims(
 
     private static readonly TimeSpan _renewalInterval = TimeSpan.FromSeconds(ImplicitLeaseTtl / 3);
 
-    private readonly ClaimQueues _queues = new(api.Session.Read, api.LongReads);
+    private readonly ClaimQueues _queues = new(session.Read, longReads);
 
     /// <summary>The keys of all claims to a name.</summary>
     public static WatchCreateRequest KeysOf(ByteString name)
@@ -234,7 +239,7 @@ internal sealed class Claims(
     {
         var prefixLength = claim.Key.Span.LastIndexOf((byte)'/') + 1;
         // The queue is read from this node's rows, so wait until they have the claim.
-        _ = await api.Session.WaitForAsync(claim.Header.Revision, call.Aborted);
+        _ = await session.WaitForAsync(claim.Header.Revision, call.Aborted);
         call.Aborted.ThrowIfCancellationRequested();
         using var waiter = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..prefixLength]), claim.Key, claim.Created);
         while (true)
@@ -252,7 +257,7 @@ internal sealed class Claims(
             }
 
             using var gone = new ChangeWaiter(
-                api.Feeds,
+                feeds,
                 new WatchCreateRequest { Key = predecessor, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
                 revision + 1
             );
@@ -260,14 +265,14 @@ internal sealed class Claims(
             // An implicit lease is renewed each time the interval passes before the predecessor is deleted.
             while (
                 renewsLease
-                && await Task.WhenAny(deletion, Task.Delay(_renewalInterval, api.Time, call.Aborted)) != deletion
+                && await Task.WhenAny(deletion, Task.Delay(_renewalInterval, time, call.Aborted)) != deletion
             )
             {
                 await renewals.RenewAsync(call, [claim.Lease]);
             }
 
             await deletion;
-            if (api.Feeds.IsStopping)
+            if (feeds.IsStopping)
             {
                 return EtcdStatus.Stopped;
             }

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Rows;
 using RaftCluster.Node.Features.Etcd.Watches;
@@ -14,7 +15,13 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="claims">
 /// The claims to an election's name. Each is a row on a candidate's lease, and the oldest one leads.
 /// </param>
-internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, RangeService rows)
+internal sealed class ElectionService(
+    ChangeHub feeds,
+    TimeProvider time,
+    EtcdHeaders headers,
+    Claims claims,
+    RangeService rows
+)
 {
     /// <summary>
     /// Creates a claim, and waits until it is the oldest. The response's key and revision identify the claim in later
@@ -123,11 +130,11 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         // The budget reserves memory for the rows that are being sent.
         var budget = call.NewBudget();
         // This aborts the call if the client stops reading.
-        await using var stallTimer = stream.AbortWhenStalled(api.Time);
+        await using var stallTimer = stream.AbortWhenStalled(time);
         try
         {
             // Each round sends the current leader, and follows it until its claim is deleted.
-            while (!api.Feeds.IsStopping)
+            while (!feeds.IsStopping)
             {
                 var (key, revision, rejection) = await SendCurrentLeaderAsync(call, stream, request, budget);
                 if (rejection is null && key is not null)
@@ -181,7 +188,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         }
 
         // There is no candidate. The first one to write its claim is the leader.
-        using var changes = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
+        using var changes = new ChangeWaiter(feeds, Claims.KeysOf(request.Name), revision + 1, budget);
         while (row is null && await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
         {
             row = events.Find(static change => change.Type == Event.Types.EventType.Put)?.Kv;
@@ -230,7 +237,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         ResponseMeter budget
     )
     {
-        using var changes = new ChangeWaiter(api.Feeds, new WatchCreateRequest { Key = key }, revision + 1, budget);
+        using var changes = new ChangeWaiter(feeds, new WatchCreateRequest { Key = key }, revision + 1, budget);
         while (await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
         {
             foreach (var change in events)

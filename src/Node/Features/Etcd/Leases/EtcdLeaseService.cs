@@ -13,7 +13,14 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so TTL queries go to it.
 /// <see cref="LeaseRenewals"/> serves the renewals.
 /// </summary>
-internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
+internal sealed class EtcdLeaseService(
+    NodeSession session,
+    IStateMachine store,
+    WriteMemoryLimits writeMemory,
+    EtcdHeaders headers,
+    EtcdProposals proposals,
+    EtcdReads reads
+)
 {
     public static readonly LeaderMethod Grant = new("Lease/LeaseGrant", LeaseGrantResponse.Parser);
 
@@ -41,7 +48,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         }
 
         // Every lease takes memory, so their number is limited.
-        if (api.WriteMemoryLimits.RejectLease(call) is { } full)
+        if (writeMemory.RejectLease(call) is { } full)
         {
             return EtcdRejections.Of(full);
         }
@@ -113,7 +120,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([request.ID], Term: 0)));
 
         // A lease with many rows must not share its log entry with other large removals, which the leader arranges.
-        var isLarge = api.WriteMemoryLimits.IsLarge(api.Store, end);
+        var isLarge = writeMemory.IsLarge(store, end);
         var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(end, call, removesMany: isLarge);
 
         if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
@@ -169,7 +176,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         }
 
         // This queries the leader, and leaves the lease's time or the rejection in call.Result.
-        await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID);
+        await session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID);
 
         // A TTL of -1 tells the client that the lease does not exist.
         var response = new LeaseTimeToLiveResponse
@@ -219,7 +226,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         return null;
     }
 
-    private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
+    private ResponseHeader Header() => headers.At(store.Applied.Revision);
 
     /// <summary>A TTL in etcd's unit, rounded up.</summary>
     public static long Seconds(TimeSpan ttl) => (long)Math.Ceiling(ttl.TotalSeconds);

@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <param name="transactions">Runs the writes whose previous values are too large for a log entry.</param>
 internal sealed class KeyValueService(
     NodeServices api,
+    NodeSession session,
     EtcdHeaders headers,
     EtcdProposals proposals,
     EtcdReads reads,
@@ -193,7 +194,7 @@ internal sealed class KeyValueService(
         if (call.Result is Result.RangeDeleted done)
         {
             // Record the revision, so that later reads on this node include the delete.
-            api.Session.Acknowledge(done.Revision);
+            session.Acknowledge(done.Revision);
             return Reply.Of(new DeleteRangeResponse { Header = headers.At(done.Revision), Deleted = done.Count });
         }
 

@@ -2,6 +2,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd.Rows;
@@ -21,7 +22,8 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// </code>
 /// </remarks>
 internal sealed class TransactionService(
-    NodeServices api,
+    NodeOptions options,
+    NodeSession session,
     EtcdHeaders headers,
     EtcdProposals proposals,
     EtcdReads reads
@@ -52,7 +54,7 @@ internal sealed class TransactionService(
 
     public async ValueTask<Reply> TransactAsync(EtcdCall call, TxnRequest request)
     {
-        if (TransactionCheck.Check(request, api.Options) is { } error)
+        if (TransactionCheck.Check(request, options) is { } error)
         {
             return error;
         }
@@ -151,7 +153,7 @@ internal sealed class TransactionService(
     /// <returns>Whether all of them succeeded.</returns>
     public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<PendingRead> pendingReads)
     {
-        if (!await api.Session.WaitForAsync(pendingReads.Max(static read => read.Range.Revision), call.Deadline.Token))
+        if (!await session.WaitForAsync(pendingReads.Max(static read => read.Range.Revision), call.Deadline.Token))
         {
             return false;
         }

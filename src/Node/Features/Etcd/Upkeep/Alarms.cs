@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 
@@ -9,7 +10,7 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// <summary>
 /// Finds the members that have etcd's alarm <c>NOSPACE</c>: a disk is low, or the quota of <c>kv</c> rejects writes.
 /// </summary>
-internal sealed class Alarms(Http.HttpServices api)
+internal sealed class Alarms(Http.HttpServices api, NodeSession session)
 {
     /// <summary>
     /// The path at which a follower queries its leader. Only the leader knows the state of the other disks.
@@ -66,7 +67,7 @@ internal sealed class Alarms(Http.HttpServices api)
             .Concat(api.Consensus.VotersLowOnSpace.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
 
         // The quota belongs to no member, so this node reports that alarm as its own.
-        using var rows = api.Session.Read();
+        using var rows = session.Read();
         return [.. Notes.IsOverQuota(rows) ? members.Union([EtcdHeaders.IdOf(api.Options.Node)]) : members];
     }
 

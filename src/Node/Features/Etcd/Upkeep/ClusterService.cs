@@ -4,6 +4,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Features.Etcd.Upkeep;
 
@@ -13,9 +14,9 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// placeholder name.
 /// </summary>
 /// <param name="rows">Waits until this node is up to date, for a linearizable list.</param>
-internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, EtcdReads rows)
+internal sealed class ClusterService(IConsensus consensus, NodeOptions options, EtcdHeaders headers, EtcdReads rows)
 {
-    private string Scheme => api.Options.Security.Certificates is null ? "http" : "https";
+    private string Scheme => options.Security.Certificates is null ? "http" : "https";
 
     /// <summary>
     /// Whether an etcd id belongs to a member. The id derives from the name, so it changes when the node joins. The
@@ -44,7 +45,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             return new(EtcdStatus.BadMemberUrls);
         }
 
-        var status = api.Consensus.Status;
+        var status = consensus.Status;
 
         // A follower's list may be stale. This marker makes the node forward the call to the leader.
         if (status.Role != Role.Leader)
@@ -141,7 +142,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     /// </returns>
     private MemberStatus? Find(ulong id, out EtcdStatus rejection)
     {
-        var status = api.Consensus.Status;
+        var status = consensus.Status;
         rejection = status.Role == Role.Leader ? EtcdStatus.MemberNotFound : LeaderCalls.ForwardToLeader;
         return status.Role == Role.Leader ? status.Members.FirstOrDefault(known => HasId(known.Member, id)) : null;
     }
@@ -171,7 +172,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     }
 
     private IEnumerable<Messages.Member> Members() =>
-        api.Consensus.Status.Members.Select(known => ToMessage(known.Configured));
+        consensus.Status.Members.Select(known => ToMessage(known.Configured));
 
     private Messages.Member ToMessage(ConfiguredMember known)
     {

@@ -15,13 +15,18 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// etcd's <c>Maintenance</c> service: status, alarms, hashes and leadership transfer. <see cref="SnapshotService"/> has
 /// its method <c>Snapshot</c>.
 /// </summary>
-internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
+internal sealed class MaintenanceService(
+    Http.HttpServices api,
+    NodeSession session,
+    EtcdHeaders headers,
+    EtcdProposals proposals
+)
 {
     private static readonly EtcdStatus _noActivation = EtcdStatus.Unsupported(
         "raftcluster: only a low disk or a quota raises an alarm"
     );
 
-    private readonly Alarms _alarms = new(api);
+    private readonly Alarms _alarms = new(api, session);
 
     public async ValueTask<Reply> StatusAsync(EtcdCall call, StatusRequest request)
     {
@@ -96,7 +101,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     /// <summary>The hash of all rows, which nodes at the same revision share.</summary>
     public async ValueTask<Reply> HashAsync(EtcdCall call, HashRequest request)
     {
-        using var rows = api.Session.Read();
+        using var rows = session.Read();
         var hash = await HashOfAsync(rows, rows.Position.Revision, call.Aborted);
         return Reply.Of(new HashResponse { Header = headers.At(rows.Position.Revision), Hash = hash });
     }
@@ -104,7 +109,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     /// <summary>The hash of the rows as they were at a revision.</summary>
     public async ValueTask<Reply> HashRowsAsync(EtcdCall call, HashKVRequest request)
     {
-        using var rows = api.Session.Read();
+        using var rows = session.Read();
         var revision = request.Revision > 0 ? request.Revision : rows.Position.Revision;
         return RangeResponses.CheckRevision(rows, revision)
             ?? Reply.Of(

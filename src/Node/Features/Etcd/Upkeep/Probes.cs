@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// Serves the plain GET endpoints that etcd's tools and probes use: <c>/version</c>, <c>/health</c>, and the individual
 /// checks under <c>/livez</c> and <c>/readyz</c>.
 /// </summary>
-internal sealed class Probes(Http.HttpServices api)
+internal sealed class Probes(Http.HttpServices api, NodeSession session)
 {
     private const string Version = "/version";
     private const string Health = "/health";
@@ -19,7 +19,7 @@ internal sealed class Probes(Http.HttpServices api)
     private const string Corruption = "/readyz/data_corruption";
     private const string Voter = "/readyz/non_learner";
 
-    private readonly Alarms _alarms = new(api);
+    private readonly Alarms _alarms = new(api, session);
 
     public static bool Matches(HttpRequest request, string path) =>
         path is Version or Health or Alarms.Path or LiveRead or LocalRead or QuorumRead or Corruption or Voter
@@ -108,7 +108,7 @@ internal sealed class Probes(Http.HttpServices api)
         }
 
         using var deadline = Deadline.Start(api.Options.EtcdWait, api);
-        return await api.Session.ConfirmAsync(deadline) == ReadGateResult.Open
+        return await session.ConfirmAsync(deadline) == ReadGateResult.Open
             ? null
             : "RANGE ERROR:etcdserver: request timed out";
     }

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// The method <c>Snapshot</c> of etcd's <c>Maintenance</c> service. It streams this node's rows and leases as a file
 /// from which etcd can be restored.
 /// </summary>
-internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
+internal sealed class SnapshotService(NodeServices api, NodeSession session, EtcdHeaders headers)
 {
     /// <summary>How many bytes of rows are sorted in memory.</summary>
     private const int MaxInMemory = 32 << 20;
@@ -71,7 +71,7 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
     {
         AppliedPosition position;
         List<(long Id, TimeSpan Ttl)> leases;
-        using (var view = api.Session.Read())
+        using (var view = session.Read())
         {
             position = view.Position;
             leases =

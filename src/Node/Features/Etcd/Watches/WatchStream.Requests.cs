@@ -41,7 +41,7 @@ internal sealed partial class WatchStream
                 // The progress must cover the writes that this node has acknowledged. Only the revision is noted here,
                 // and the serving task responds after it has sent the events. It takes 0 for no request, so note at
                 // least 1.
-                await api.Session.CatchUpAsync();
+                await session.CatchUpAsync();
                 _requestedProgress = Math.Max(1, api.Store.Applied.Revision);
                 break;
         }
@@ -61,7 +61,7 @@ internal sealed partial class WatchStream
 
         // The current revision must cover the writes that this node has acknowledged. It must also be above 0, which
         // etcd's clients read as "no revision".
-        await api.Session.CatchUpAsync();
+        await session.CatchUpAsync();
         await proposals.EnsureFirstRevisionAsync(call);
         var currentRevision = api.Store.Applied.Revision;
         if (request.Key.IsEmpty)

@@ -26,6 +26,7 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// </remarks>
 internal sealed partial class WatchStream(
     NodeServices api,
+    NodeSession session,
     EtcdHeaders headers,
     EtcdProposals proposals,
     EtcdCall call,

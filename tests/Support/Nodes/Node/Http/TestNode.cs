@@ -15,6 +15,7 @@ using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Host;
+using RaftCluster.Node.Http;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
@@ -344,7 +345,7 @@ internal sealed class TestNode : IAsyncDisposable
     public ChangeHub Feeds => _server.Feeds;
 
     /// <summary>The parts that requests use, for a test that asks without HTTP.</summary>
-    public NodeServices Services => _server.Node;
+    public HttpServices Services => _server.Node;
 
     public SubscriptionManager Subscriptions => Services.Get<SubscriptionManager>();
 
