@@ -1,7 +1,6 @@
 using RaftCluster.Chaos.Flood;
 using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Host;
-using RaftCluster.Node.Http;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Chaos;

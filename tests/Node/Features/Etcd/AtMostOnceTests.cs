@@ -2,7 +2,6 @@ using System.Reflection;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Etcd.Wire;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Etcd.Requests;

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Node.Platform.Budgets;
 

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Etcd;
-using RaftCluster.Node.Http;
 using static RaftCluster.Tests.Node.Platform.Security.GuardedNode;
 
 namespace RaftCluster.Tests.Node.Platform.Security;
