@@ -165,10 +165,19 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     }
 
     /// <summary>
-    /// New connections share one wait. If each had its own, those behind it in the port's backlog would hang while
-    /// clients keep all slots in use.
+    /// New connections share one wait, and after a futile one they are rejected at once for as long. If each had its
+    /// own, those behind it in the port's backlog would hang while clients keep all slots in use.
     /// </summary>
-    private bool MayWaitForUsed() => time.GetElapsedTime(_blockedSince ??= time.GetTimestamp()) <= _minIdleTime;
+    private bool MayWaitForUsed()
+    {
+        if (_blockedSince is not { } since || time.GetElapsedTime(since) > 2 * _minIdleTime)
+        {
+            _blockedSince = time.GetTimestamp();
+            return true;
+        }
+
+        return time.GetElapsedTime(since) <= _minIdleTime;
+    }
 
     private List<TrackedConnection> FindIdleLongestFirst() =>
         [

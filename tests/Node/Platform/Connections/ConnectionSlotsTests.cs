@@ -69,24 +69,31 @@ public sealed class ConnectionSlotsTests
     }
 
     [Fact]
-    public async Task New_ones_wait_only_once_for_a_connection_that_stays_in_use()
+    public async Task New_ones_share_one_wait_for_a_connection_that_stays_in_use()
     {
         var time = new FakeTimeProvider();
         var places = new ConnectionSlots("http", 1, time, NullLogger.Instance);
         var used = new Connection();
-        var held = (await places.AcquireAsync(used))!;
+        var held = used.Held = (await places.AcquireAsync(used))!;
         held.Begin();
         held.End();
 
         var first = places.AcquireAsync(new Connection()).AsTask();
         held.Begin();
-        time.Advance(TimeSpan.FromSeconds(2));
+        time.Advance(TimeSpan.FromSeconds(1.5));
         Assert.Null(await first);
         held.End();
 
         var second = places.AcquireAsync(new Connection()).AsTask();
         Assert.Equal((true, false), (second.IsCompleted, used.IsAborted));
         Assert.Null(await second);
+
+        held.Begin();
+        time.Advance(TimeSpan.FromSeconds(1));
+        held.End();
+        var later = places.AcquireAsync(new Connection()).AsTask();
+        time.Advance(TimeSpan.FromSeconds(1));
+        Assert.NotNull(await later);
     }
 
     [Fact]
