@@ -48,7 +48,7 @@ internal sealed class ListIterator(ReadView view, byte[] from, byte[] to, bool d
             var left = _lastKey.WrittenCount == 0 ? null : _lastKey.WrittenSpan.ToArray();
             var reached = hasRow ? _cursor!.Key.ToArray() : null;
             var (lower, upper) = descending ? (reached, left) : (left, reached);
-            view.Database.Gaps.OnFound(lower is null ? from : [.. lower, 0], upper ?? to, view.Position.Revision);
+            view.Database.Gaps.OnFound(view, lower is null ? from : [.. lower, 0], upper ?? to, view.Position.Revision);
         }
 
         return hasRow;

@@ -35,10 +35,11 @@ internal sealed class RowGaps
 
     /// <summary>Adds a range whose rows a revision has cleared, apart from those that it has written itself.</summary>
     public void OnCleared(byte[] from, byte[] to, long revision) =>
-        Add(from, to, since: revision, checkedUpTo: revision - 1);
+        Add(from, to, since: revision, checkedUpTo: revision - 1, newest: revision);
 
-    /// <summary>Adds a range that had no row at a revision.</summary>
-    public void OnFound(byte[] from, byte[] to, long revision) => Add(from, to, since: revision, checkedUpTo: revision);
+    /// <summary>Adds a range that had no row at a revision, which may be older than the view.</summary>
+    public void OnFound(ReadView view, byte[] from, byte[] to, long revision) =>
+        Add(from, to, since: revision, checkedUpTo: revision, newest: view.Position.Revision);
 
     /// <summary>The parts of a range that may have rows at a view's revision, in key order.</summary>
     public List<(byte[] From, byte[] To)> PartsOf(ReadView view, byte[] from, byte[] to)
@@ -82,7 +83,7 @@ internal sealed class RowGaps
 
     private static bool IsBefore(ReadOnlySpan<byte> key, ReadOnlySpan<byte> other) => key.SequenceCompareTo(other) < 0;
 
-    private void Add(byte[] from, byte[] to, long since, long checkedUpTo)
+    private void Add(byte[] from, byte[] to, long since, long checkedUpTo, long newest)
     {
         lock (_gate)
         {
@@ -101,7 +102,8 @@ internal sealed class RowGaps
                 return;
             }
 
-            (gap.Unreported, gap.LastUse) = (Math.Max(_lastInsert, gap.Since), ++_uses);
+            // Nobody has reported the inserts from before the store was opened, but every view has those.
+            (gap.Unreported, gap.LastUse) = (Math.Max(_lastInsert, newest), ++_uses);
             Gap?[] pieces = replaced is [var first, ..]
                 ? [first.Cut(first.From, gap.From), gap, replaced[^1].Cut(gap.To, replaced[^1].To)]
                 : [gap];

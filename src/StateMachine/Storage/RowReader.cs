@@ -127,7 +127,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public void MarkStale(Indexes.TableIndex index, KeyRange entries, long revision)
     {
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(index.Entries), entries);
-        view.Database.Gaps.OnFound(from, to, revision);
+        view.Database.Gaps.OnFound(view, from, to, revision);
     }
 
     public long Count(string table, KeyRange range, long revision)

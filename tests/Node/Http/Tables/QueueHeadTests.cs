@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Http.IndexedTable;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -100,17 +101,35 @@ public sealed class QueueHeadTests
     public async Task Slow_scan_still_marks_the_entries_that_the_sweep_has_left()
     {
         await using var node = await StartWithStaleEntriesAsync(unique: false);
-        var old = node.Store.Applied.Revision;
+        var scan = BeginScan(node);
         await using var builder = new IndexBuilder(node.Services);
         await builder.StepAsync(TestContext.Current.CancellationToken);
         await builder.StepAsync(TestContext.Current.CancellationToken);
         Assert.Equal("a", await node.KeysAsync("index=n&where=n:lt:260"));
 
-        Assert.Equal("a z", await node.KeysAsync($"index=n&rev={old}"));
-
         using var view = node.Store.Read();
+        Assert.Equal(2, scan(view));
+
         var entries = TableIndex.All(view).Single().Index.Entries;
         Assert.Equal(2, view.List(entries, KeyRange.All, view.Position.Revision, descending: false).Count());
+    }
+
+    [Fact]
+    public async Task Reads_of_an_old_revision_hide_no_row_in_a_newly_opened_store()
+    {
+        using var files = new TemporaryFolder();
+        await using var node = await StartWithStaleEntriesAsync(unique: false);
+        var old = node.Store.Applied.Revision;
+        var scan = BeginScan(node);
+        await node.RowAsync("r0500", """{"n":500}""");
+        node.Store.Checkpoint(files.Sub("snapshot"));
+        node.Consensus.SwitchTo(files.Sub("snapshot"));
+
+        Assert.Equal("a z", await node.KeysAsync($"index=n&rev={old}"));
+        using var view = node.Store.Read();
+        Assert.Equal(2, scan(view));
+
+        Assert.Equal("a r0500 z", await node.KeysAsync("index=n"));
     }
 
     [Theory, Long, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
@@ -194,6 +213,15 @@ public sealed class QueueHeadTests
         await node.FillAsync("r", 1200, at => $$"""{"n":{{at}}}""");
         await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r");
         return node;
+    }
+
+    /// <summary>Begins a list by the index. The result counts its rows in a later view, as a next slice does.</summary>
+    private static Func<IRowReader, int> BeginScan(TestNode node)
+    {
+        using var first = node.Store.Read();
+        var revision = first.Position.Revision;
+        Assert.Null(IndexScan.Choose(first, revision, new() { Table = "t", Index = "n" }, filter: null, out var scan));
+        return view => scan!.Read(view, KeyRange.All, revision, descending: false).Count(row => !row.Key.IsEmpty);
     }
 
     private static Task<Answer> DeleteAsync(TestNode node, int first, int count) =>
