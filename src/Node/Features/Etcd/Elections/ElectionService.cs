@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Rows;
