@@ -50,10 +50,10 @@ public interface IRowReader : IDisposable
     bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long revision) => false;
 
     /// <summary>
-    /// Reports that all entries in a range of an index were stale at a revision. <see cref="List"/> may then leave
-    /// them out until they are written again. <see cref="Range"/> still returns them.
+    /// Reports that all entries in a range of an index's table were stale at a revision. <see cref="List"/> may then
+    /// leave them out until they are written again. <see cref="Range"/> still returns them.
     /// </summary>
-    void MarkStale(Indexes.TableIndex index, KeyRange entries, long revision) { }
+    void MarkStale(string table, KeyRange entries, long revision) { }
 
     /// <summary>Counts the rows of a range as they stood at a revision, one by one.</summary>
     long Count(string table, KeyRange range, long revision);

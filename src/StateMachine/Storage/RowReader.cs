@@ -124,9 +124,9 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         view.Cleared.Any
         && view.Cleared.RevisionOf(RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]), since, revision) > 0;
 
-    public void MarkStale(Indexes.TableIndex index, KeyRange entries, long revision)
+    public void MarkStale(string table, KeyRange entries, long revision)
     {
-        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(index.Entries), entries);
+        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), entries);
         view.Database.Gaps.OnFound(view, from, to, revision);
     }
 

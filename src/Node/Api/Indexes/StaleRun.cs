@@ -37,7 +37,7 @@ internal sealed class StaleRun(IRowReader view, TableIndex index, long revision,
         if (_entries >= MinEntries)
         {
             var (lowest, highest) = descending ? (_last, _first) : (_first, _last);
-            view.MarkStale(index, new KeyRange(lowest, (byte[])[.. highest.Span, 0]), revision);
+            view.MarkStale(index.Entries, new KeyRange(lowest, (byte[])[.. highest.Span, 0]), revision);
         }
 
         _entries = 0;
