@@ -91,6 +91,13 @@ internal sealed class DatabaseTuning : IDisposable
             RocksApi.rocksdb_options_set_memtable_whole_key_filtering(familyOptions, 1);
         }
 
+        if (family == Family.History)
+        {
+            // Each merge of level 0 rewrites the level below it. That should be about as large as the merged files,
+            // which are small here. With RocksDB's 256 MiB, a large drop rewrites each version four times.
+            RocksApi.rocksdb_options_set_max_bytes_for_level_base(familyOptions, 64 << 20);
+        }
+
         return familyOptions;
     }
 

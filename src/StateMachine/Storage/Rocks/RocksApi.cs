@@ -130,6 +130,9 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_options_set_max_compaction_bytes(nint options, ulong value);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_max_bytes_for_level_base(nint options, ulong value);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_options_set_compression(nint options, int value);
 
     [LibraryImport(Library)]
