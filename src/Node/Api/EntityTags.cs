@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using RaftCluster.StateMachine;
 
@@ -10,16 +11,16 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <param name="Strong">The revisions of the strong tags.</param>
 /// <param name="Weak">The revisions of the weak tags, which only a weak comparison sees.</param>
-internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong, ImmutableArray<long> Weak)
+internal sealed record EntityTags(bool Any, ImmutableArray<long> Strong, ImmutableArray<long> Weak)
 {
     public const string Form = "a list of entity tags in double quotes, or *";
 
     /// <summary>
     /// Parses a header's value, such as <c>"42", W/"7"</c>. False if it is malformed or has too many tags.
     /// </summary>
-    public static bool TryParse(ReadOnlySpan<char> text, out EntityTags tags)
+    public static bool TryParse(ReadOnlySpan<char> text, [NotNullWhen(true)] out EntityTags? tags)
     {
-        tags = default;
+        tags = null;
         text = text.Trim(" \t");
         if (text is "*")
         {

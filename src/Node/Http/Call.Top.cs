@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.StateMachine;
@@ -11,7 +12,8 @@ namespace RaftCluster.Node.Http;
 /// </content>
 internal sealed partial class Call
 {
-    private TouchedKeys? _firstKeys;
+    // Most requests have their key in the path, and need not carry these 64 bytes.
+    private StrongBox<TouchedKeys>? _firstKeys;
     private long _scanned;
 
     private RequestTop Top => api.Diagnosis.Top;
@@ -45,7 +47,7 @@ internal sealed partial class Call
     {
         if (_firstKeys is null)
         {
-            _firstKeys = keysOf(part);
+            _firstKeys = new(keysOf(part));
             Top.Advance(api.Time.GetElapsedTime(0));
         }
         else if (Top.DrawWeight() is > 0 and var weight)
@@ -66,7 +68,7 @@ internal sealed partial class Call
         var weight = Top.DrawWeight();
         if (weight > 0)
         {
-            CountUse(_firstKeys ??= KeysInTarget(), _scanned, weight);
+            CountUse(FirstKeys(), _scanned, weight);
         }
 
         if (weight > 0 || RequestTop.IsNotable(took, _scanned))
@@ -90,7 +92,7 @@ internal sealed partial class Call
     private void ListIfSlow(TimeSpan took)
     {
         var operation = Etcd?.Method.Name ?? Route!.Operation ?? Method;
-        var table = TopText.Of(_firstKeys?.Table ?? Uri.UnescapeDataString(TableText));
+        var table = TopText.Of(_firstKeys?.Value.Table ?? Uri.UnescapeDataString(TableText));
         var caller = Caller is null ? null : TopText.Of(Caller.Name);
 
         // The node that forwarded a request lists it too, but does not know of a scan.
@@ -100,7 +102,7 @@ internal sealed partial class Call
             return;
         }
 
-        var keys = _firstKeys ?? KeysInTarget();
+        var keys = FirstKeys();
         Top.List(
             new SlowRequest(
                 api.Options.Node,
@@ -119,6 +121,8 @@ internal sealed partial class Call
             )
         );
     }
+
+    private TouchedKeys FirstKeys() => _firstKeys?.Value ?? KeysInTarget();
 
     private TouchedKeys KeysInTarget()
     {
