@@ -19,7 +19,7 @@ public sealed class DashboardQueryTests : PrometheusTests
         ["Snapshots on their way"] = "no snapshot is on its way",
         ["Behind other sites"] = "no other site is known",
         ["Revisions that other sites lack"] = "no other site is known",
-        ["Links that wait"] = "no other site is known",
+        ["Links that wait, and standbys"] = "no other site is known",
         ["Time behind"] = "there is no subscription",
         ["Revisions behind"] = "there is no subscription",
         ["Attempts"] = "there is no subscription",
@@ -27,13 +27,16 @@ public sealed class DashboardQueryTests : PrometheusTests
         ["Dead letters"] = "there is no subscription",
         ["Held history"] = "there is no subscription",
         ["Uploaded writes"] = "no device uploads",
+        ["Certificates: time left"] = "the nodes have no certificates",
+        ["Rejections and failed tasks"] = "it shows only rates above zero, and no limit is reached",
     };
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private readonly Lazy<DirectoryInfo> _backups = new(() => Directory.CreateTempSubdirectory("raft-backups-"));
 
-    private protected override string[] Options => ["--backup-folder", _backups.Value.FullName];
+    private protected override string[] Options =>
+        ["--backup-folder", _backups.Value.FullName, "--archive-every", "1s", "--scrub-interval", "1s"];
 
     [Fact]
     public async Task Each_has_a_result_or_a_reason_for_none()
