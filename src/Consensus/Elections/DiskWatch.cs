@@ -133,7 +133,7 @@ internal sealed partial class DiskWatch(
         {
             if (withdraws)
             {
-                BackgroundTasks.Forget("disk watch", OnFailure.Log, _service.Ended.CancelAsync());
+                BackgroundTasks.Forget("withdrawal", OnFailure.Log, _service.Ended.CancelAsync());
                 Log.Withdraws(logger, verdict.Problem);
             }
             else

@@ -28,17 +28,18 @@ internal readonly struct Deadline : IDisposable
         // Each request continues on a thread of its own, because one may block on the stalled disk.
         _onWithdrawal = withdrawn.UnsafeRegister(
             static source =>
-                BackgroundTasks.Forget("deadline", OnFailure.Log, ((CancellationTokenSource)source!).CancelAsync()),
+                BackgroundTasks.Forget("withdrawal", OnFailure.Log, ((CancellationTokenSource)source!).CancelAsync()),
             source
         );
     }
 
-    public static Deadline Start(TimeSpan wait, TimeProvider time) => Start(wait, time, CancellationToken.None);
+    public static Deadline Start(TimeSpan wait, TimeProvider time) => StartUntil(wait, time, CancellationToken.None);
 
     /// <summary>Starts a deadline that also expires when the node withdraws, so that its client moves on.</summary>
-    public static Deadline Start(TimeSpan wait, NodeServices node) => Start(wait, node.Time, node.Consensus.Withdrawn);
+    public static Deadline Start(TimeSpan wait, NodeServices node) =>
+        StartUntil(wait, node.Time, node.Consensus.Withdrawn);
 
-    private static Deadline Start(TimeSpan wait, TimeProvider time, CancellationToken withdrawn)
+    public static Deadline StartUntil(TimeSpan wait, TimeProvider time, CancellationToken withdrawn)
     {
         // The pooled sources run on the system's clock, so a simulated clock needs a source of its own.
         if (!ReferenceEquals(time, TimeProvider.System))
