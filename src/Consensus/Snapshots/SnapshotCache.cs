@@ -77,7 +77,7 @@ internal sealed class SnapshotCache(
 
         var copy = await OwnThread.RunAsync(Make);
         _verifying = BackgroundTasks.WatchAsync(
-            "snapshot transfer",
+            "snapshot check",
             OnFailure.Log,
             WhenEndedAsync(_verifying, copy.Verified)
         );

@@ -187,7 +187,7 @@ internal sealed partial class PeerConnection(
             _failedAt = Stopwatch.GetTimestamp();
             if (failure is OperationCanceledException)
             {
-                BackgroundTasks.Forget("peer links", OnFailure.Log, connectLimit.MeasureAsync(TimeHandshakeAsync));
+                BackgroundTasks.Forget("peer timing", OnFailure.Log, connectLimit.MeasureAsync(TimeHandshakeAsync));
             }
 
             throw;

@@ -45,12 +45,13 @@ internal sealed partial class DeclaredTasks
 
     private void Add(string name, string by, string then)
     {
-        All[name] = by switch
+        var outcome = by switch
         {
             _ when then != "" => Enum.Parse<OnFailure>(then),
             ": Background" => OnFailure.EndNode,
             _ => by.Contains("Job", StringComparison.Ordinal) ? OnFailure.Log : OnFailure.Restart,
         };
+        Assert.True(All.TryAdd(name, outcome) || All[name] == outcome, $"the task '{name}' has two outcomes");
         if (by.StartsWith("WhileLeading", StringComparison.Ordinal))
         {
             All[$"{name}: terms"] = OnFailure.Restart;
