@@ -151,7 +151,7 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition ScrubDamage = _all.Gauge(
         "raftcluster_scrub_damaged",
-        "Whether the last pass of scrubbing found a damaged or unreadable file."
+        "Whether a file is corrupt or unreadable, or a log segment was lost within the last hour."
     );
 
     // Conflicts.
