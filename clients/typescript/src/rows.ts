@@ -189,9 +189,16 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     return this.dispatcher.json(write('PUT', this.#path, options, json(definition)))
   }
 
-  /** Adds a column, or changes the one of that name. The others stay. */
-  async addColumn({ name, ...column }: Schemas['Column'], options: WriteOptions = {}): Promise<Schemas['Table']> {
-    return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name)}`, options, json(column)))
+  /**
+   * Adds a column, or changes the one of that name. The others stay. With `erase`, a new column starts empty even if a
+   * definition had only omitted it.
+   */
+  async addColumn(
+    { name, ...column }: Schemas['Column'],
+    options: WriteOptions & { erase?: boolean } = {},
+  ): Promise<Schemas['Table']> {
+    const content = { ...json(column), query: options.erase ? { erase: 'true' } : {} }
+    return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name)}`, options, content))
   }
 
   async dropColumn(name: string, options: WriteOptions = {}): Promise<Schemas['Table']> {

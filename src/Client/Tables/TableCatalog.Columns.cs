@@ -20,6 +20,26 @@ public partial class TableCatalog
         Column column,
         WriteOptions? options = null,
         CancellationToken cancellation = default
+    ) => PutColumnAsync(table, column, query: "", options, cancellation);
+
+    /// <summary>
+    /// Adds a column, and erases the hidden values under its name, even if a definition had only omitted it. A column
+    /// that the table has already keeps its values, so the call is safe to repeat.
+    /// </summary>
+    /// <inheritdoc cref="AddColumnAsync"/>
+    public virtual Task<DefineResult> AddEmptyColumnAsync(
+        string table,
+        Column column,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => PutColumnAsync(table, column, "?erase=true", options, cancellation);
+
+    private Task<DefineResult> PutColumnAsync(
+        string table,
+        Column column,
+        string query,
+        WriteOptions? options,
+        CancellationToken cancellation
     )
     {
         ArgumentNullException.ThrowIfNull(column);
@@ -28,7 +48,7 @@ public partial class TableCatalog
         var body = Encoding.UTF8.GetBytes(json.ToJsonString());
         options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
         return ChangeAsync(
-            _requests.Write("column.add", HttpMethod.Put, PathOf(table, column.Name), body, options),
+            _requests.Write("column.add", HttpMethod.Put, PathOf(table, column.Name) + query, body, options),
             cancellation
         );
     }

@@ -132,6 +132,18 @@ public sealed class TablePromptTests : IAsyncLifetime
         Assert.Contains("does not name: b", script.Error, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Erase_empties_an_omitted_column_and_spares_a_present_one()
+    {
+        await RunAsync("table add-column users logins:number=0 --erase");
+        Assert.Equal("""{"name":"Ada","logins":17}""", await RunAsync("row get users a/2"));
+        await RunAsync("table create users -c name:string --or-change");
+
+        await RunAsync("table add-column users logins:number=5 --erase");
+
+        Assert.Equal("""{"name":"Ada","logins":5}""", await RunAsync("row get users a/2"));
+    }
+
     private Prompt Terminal(string typed, bool isInScript = false) =>
         new()
         {

@@ -15,8 +15,7 @@ public sealed partial class EveryEndpointInputTests
     private static readonly Dictionary<string, string[]> _wrong = new(StringComparer.Ordinal)
     {
         ["path key"] = ["", "%ff", "a%2", _long],
-        // Keys of kv are any bytes.
-        ["path key /v1/kv/{key}"] = ["", "a%2"],
+        ["path key /v1/kv/{key}"] = ["", "a%2"], // Keys of kv are any bytes.
         ["query prefix /v1/kv"] = ["%f"],
         ["query start /v1/kv"] = ["%f"],
         ["query end /v1/kv"] = ["%f"],
@@ -59,6 +58,7 @@ public sealed partial class EveryEndpointInputTests
         ["query guard-table"] = ["t!", "$locks", ""],
         ["query fence"] = ["0", "x", "l;x"],
         ["query dead"] = ["maybe", "1"],
+        ["query erase"] = ["maybe", "1"],
         ["query force"] = ["maybe", "1"],
         ["query dry-run"] = ["maybe", "1"],
         ["query duplicates"] = ["maybe", "1"],

@@ -6,22 +6,31 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl table add-column</c> and <c>drop-column</c>.</summary>
 internal static class ColumnCommands
 {
-    internal static Command Add(Terminal terminal, GlobalOptions globals) =>
-        Complete(
+    internal static Command Add(Terminal terminal, GlobalOptions globals)
+    {
+        var erase = new Option<bool>("--erase")
+        {
+            Description = "A new column starts empty, even if a definition had only omitted it.",
+        };
+        return Complete(
             terminal,
             globals,
             new(
                 "add-column",
                 "Adds a column, or replaces the one with its name. The other columns stay.\n\n"
                     + "If the table has rows, a new column needs a default, or must allow null."
-            ),
+            )
+            {
+                erase,
+            },
             new Argument<Column>("definition")
             {
                 Description = "The column, as name:type, 'name:type?' if it may be null, or name:type=default.",
                 CustomParser = result => ColumnText.Parse(result, result.Tokens[0].Value),
             },
-            static tables => tables.AddColumnAsync
+            (tables, parsed) => parsed.GetValue(erase) ? tables.AddEmptyColumnAsync : tables.AddColumnAsync
         );
+    }
 
     internal static Command Drop(Terminal terminal, GlobalOptions globals) =>
         Complete(
@@ -29,7 +38,7 @@ internal static class ColumnCommands
             globals,
             new("drop-column", "Drops a column with its values. The other columns stay."),
             new Argument<string>("column") { Description = "The column's name." },
-            static tables => tables.DropColumnAsync
+            static (tables, _) => tables.DropColumnAsync
         );
 
     /// <summary>
@@ -41,7 +50,7 @@ internal static class ColumnCommands
         GlobalOptions globals,
         Command command,
         Argument<T> column,
-        Func<TableCatalog, Func<string, T, WriteOptions?, CancellationToken, Task<DefineResult>>> change
+        Func<TableCatalog, ParseResult, Func<string, T, WriteOptions?, CancellationToken, Task<DefineResult>>> change
     )
     {
         var table = RowCommand.TableName();
@@ -55,7 +64,7 @@ internal static class ColumnCommands
                 async (context, client) =>
                 {
                     var name = context.Parsed.GetRequiredValue(table);
-                    var result = await change(client.Tables)(
+                    var result = await change(client.Tables, context.Parsed)(
                         name,
                         context.Parsed.GetRequiredValue(column),
                         write.From(context),

@@ -45,9 +45,11 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
             null => "the values stay hidden in the rows, and are erased if this column alone is added again",
             _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
             _ when before is not null
+                    && !(Erases && isNew)
                     && At(revision)?.Definition.Find(name) is { } column
                     && FormerColumn.Returns(before, column) =>
-                "a definition had only omitted this column, so the rows show their values again",
+                "a definition had only omitted this column, so the rows show their values again. "
+                    + "To erase them, drop the column and add it again",
             _ => null,
         };
         return At(revision) is { } changed

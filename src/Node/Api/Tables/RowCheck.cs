@@ -53,8 +53,8 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         new(ProblemCode.Conflict, "the table's definition kept changing; nothing was done") { Retryable = true };
 
     /// <summary>
-    /// Whether a hidden value that the change would show is erased, unless its column was only omitted. Any other such
-    /// value rejects the change.
+    /// Whether a hidden value that the change would show is erased, unless its column was only omitted and need not
+    /// start empty. Any other such value rejects the change.
     /// </summary>
     public bool MayErase { get; init; }
 
@@ -270,7 +270,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
             var name = check.After.Name;
             var isFirstErasure = value is not null && ColumnCheck.Erases(value) && Erased.Add(name);
-            if (isFirstErasure && (!MayErase || table.Definition.FindFormer(name) is { IsOmitted: true }))
+            if (isFirstErasure && MustKeepValues(check))
             {
                 return new Problem(
                     ProblemCode.TableConflict,
@@ -290,6 +290,9 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         patch = members is null ? null : PatchOf(row, members);
         return null;
     }
+
+    private bool MustKeepValues(ColumnCheck check) =>
+        !MayErase || (!check.StartsEmpty && table.Definition.FindFormer(check.After.Name) is { IsOmitted: true });
 
     /// <summary>
     /// Builds a patch that applies only if the row is unchanged. A row that a client has written meanwhile is checked

@@ -53,6 +53,9 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
     private RowCheck? _neededCheck;
     private RowCheck? _check;
 
+    /// <summary>Whether a new <see cref="NamedColumn"/> starts empty even if it was only omitted.</summary>
+    public bool Erases { get; init; }
+
     protected string TableName => table;
 
     /// <summary>The columns in which the request has erased hidden values.</summary>
@@ -213,7 +216,9 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         definition = definition with
         {
             IsEnsured = Ensures || existing is { Definition.IsEnsured: true },
-            FormerColumns = keepsRecords ? FormerColumn.After(existing?.Definition, definition, NamedColumn) : [],
+            FormerColumns = keepsRecords
+                ? FormerColumn.After(existing?.Definition, definition, NamedColumn, Erases)
+                : [],
         };
         var stored = DefinitionWriter.Stored(definition);
         Problem? ofIndexes = null;
@@ -301,7 +306,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
 
         // A column that must start empty also forgets the default of a dropped column of the same name.
         var before = existing.Definition;
-        var emptyColumn = NamedColumn is { } name && FormerColumn.StartsEmpty(before, name) ? name : null;
+        var emptyColumn = NamedColumn is { } name && FormerColumn.StartsEmpty(before, name, Erases) ? name : null;
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
         if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)
         {

@@ -13,7 +13,13 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
 {
     /// <summary>The former columns after a change of a definition, newest first.</summary>
     /// <param name="named">The column that the request adds or drops explicitly; null for a whole definition.</param>
-    public static ImmutableArray<FormerColumn> After(TableDefinition? before, TableDefinition after, string? named)
+    /// <param name="erases">Whether the request asks to erase even the values of an omitted column.</param>
+    public static ImmutableArray<FormerColumn> After(
+        TableDefinition? before,
+        TableDefinition after,
+        string? named,
+        bool erases = false
+    )
     {
         if (before is null or { IsFree: true })
         {
@@ -27,7 +33,7 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
             select new FormerColumn(column.Name, column.Shown | earlier, IsOmitted: column.Name != named);
         var stillHidden =
             from former in before.FormerColumns
-            where !(former.Name == named && StartsEmpty(before, named))
+            where !(former.Name == named && StartsEmpty(before, named, erases))
             where (former.Values & (after.Find(former.Name)?.Hidden ?? ValueKinds.All)) != ValueKinds.None
             select former;
         return [.. lost.Concat(stillHidden).DistinctBy(static former => former.Name).Take(TableDefinition.MaxColumns)];
@@ -37,8 +43,8 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
     /// Whether adding a single column erases the values under its name. It also does without a record, as it did in the
     /// releases that kept none.
     /// </summary>
-    public static bool StartsEmpty(TableDefinition before, string column) =>
-        before.Find(column) is null && before.FindFormer(column) is not { IsOmitted: true };
+    public static bool StartsEmpty(TableDefinition before, string column, bool erases) =>
+        before.Find(column) is null && (erases || before.FindFormer(column) is not { IsOmitted: true });
 
     /// <summary>Whether a new or changed column starts to show the values of one that was only omitted.</summary>
     public static bool Returns(TableDefinition before, Column column) =>

@@ -317,7 +317,11 @@ internal static class TableSpec
             Description =
                 "The rules are those of a definition, except that the values of a column that was dropped by DELETE "
                 + "are erased first. Conditions are about the table's definition.",
-            Parameters = _ofColumn,
+            Parameters =
+            [
+                .. _ofColumn,
+                InQuery("erase", Bool, "A new column starts empty, even if a definition had only omitted it."),
+            ],
             Body = Body.Json(Named("ColumnSettings", ObjectOf([Optional("name", Text), .. _columnMembers]))),
             Responses = [Changed(201, "The column is new."), Changed(200, "It was changed."), CommonSpec.Accepted],
             Problems = [TableAbsent, TableConflict, DiskFull],

@@ -10,7 +10,11 @@ internal static class WriteColumn
 {
     public static async ValueTask PutAsync(Call call)
     {
-        var problem = ReadTarget(call, out var table, out var name, out var isForced);
+        var badFlag = call.Query.TakeFlag("erase", out var erases);
+        var problem =
+            ReadTarget(call, out var table, out var name, out var isForced)
+            ?? badFlag
+            ?? call.Query.RejectUnknown("force", "erase");
         JsonRequest? request = null;
         if (problem is null)
         {
@@ -22,13 +26,19 @@ internal static class WriteColumn
             await (
                 problem is not null
                     ? call.RejectAsync(problem)
-                    : RunAsync(call, table, new ColumnWrite(table, name, request!.Json, isForced), request.Body)
+                    : RunAsync(
+                        call,
+                        table,
+                        new ColumnWrite(table, name, request!.Json, isForced) { Erases = erases },
+                        request.Body
+                    )
             );
         }
     }
 
     public static ValueTask DeleteAsync(Call call) =>
-        ReadTarget(call, out var table, out var name, out var isForced) is { } problem
+        (ReadTarget(call, out var table, out var name, out var isForced) ?? call.Query.RejectUnknown("force"))
+            is { } problem
             ? call.RejectAsync(problem)
             : RunAsync(call, table, new ColumnWrite(table, name, (JsonElement?)null, isForced), body: default);
 
@@ -64,7 +74,6 @@ internal static class WriteColumn
                 : Column.CheckName(name);
         return TablePath.ReadForWriting(call, out table)
             ?? (wrong is null ? null : Problem.Malformed("column", $"column {wrong}"))
-            ?? call.Query.TakeFlag("force", out isForced)
-            ?? call.Query.RejectUnknown("force");
+            ?? call.Query.TakeFlag("force", out isForced);
     }
 }

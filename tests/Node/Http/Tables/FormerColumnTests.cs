@@ -129,6 +129,20 @@ public sealed class FormerColumnTests
         await node.AssertVerifiedAsync("x");
     }
 
+    [Theory, InlineData("", 201), InlineData(""","leaderless":{}""", 409), InlineData(""","sites":["eu","us"]""", 409)]
+    public async Task Erase_never_brings_omitted_values_back(string settings, int status)
+    {
+        await using var node = await StartAsync("eu");
+        await DefineAsync(node, Flag, settings);
+        await node.SetAsync("a", """{"x":true}""");
+        await DefineAsync(node, null, settings);
+
+        var added = await node.SendAsync("PUT", $"{X}?erase=true", $"{{{Flag}}}");
+
+        Assert.Equal(status, added.Status);
+        Assert.DoesNotContain("true", (await node.GetAsync($"{Table}/rows/a")).Text, StringComparison.Ordinal);
+    }
+
     private static async Task<TestNode> StartWithHiddenAsync(string value, string column)
     {
         var node = await StartAsync("eu");
