@@ -22,6 +22,11 @@ export interface ClientOptions {
   token?: string | TokenProvider
   /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
   currentToken?: CurrentToken
+  /**
+   * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only once a call has
+   * waited for an eighth of its timeout. With `false` they never do.
+   */
+  overlapCurrentToken?: boolean
   /** Is called when `status` changes. */
   onStatus?: (status: ClientStatus) => void
   /** For how many milliseconds a call is retried. The default is 15,000. */
@@ -85,7 +90,7 @@ export class Dispatcher {
     this.#mayList = view ? view.of.#mayList : { client: true, view: true }
     this.#isView = view !== undefined
     this.session = view?.session ?? new Session()
-    this.tokens = new Tokens(options.token, options.currentToken)
+    this.tokens = new Tokens(options.token, options.currentToken, { isAllowed: options.overlapCurrentToken, timeout })
     this.status = new Status(this.nodes.all.length, options.onStatus)
     this.timeout = timeout
   }

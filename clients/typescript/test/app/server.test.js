@@ -89,7 +89,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
       const { sub, n } = JSON.parse(atob(headers.get('Authorization').split('.')[1]))
       return n ? Response.json({ sub }) : problem(401, 'unauthenticated')
     }
-    const table = clientOf(node, { currentToken }).table('t')
+    const table = clientOf(node, { currentToken, overlapCurrentToken: true }).table('t')
     const callers = Array.from({ length: 200 }, (_, call) => `user-${call % users}`)
 
     const rows = await Promise.all(callers.map(user => caller.run(user, () => table.get('k'))))
@@ -98,6 +98,45 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
     assert.ok(waits < 40, `${waits} waits`)
   })
 }
+
+test('runs of currentToken do not overlap', async () => {
+  let [running, most] = [0, 0]
+  async function currentToken() {
+    most = Math.max(most, ++running)
+    await new Promise(setImmediate)
+    running--
+    return jwt('ada')
+  }
+  const table = clientOf(async () => Response.json({}), { currentToken }).table('t')
+  await Promise.all(Array.from({ length: 20 }, () => table.get('k')))
+  assert.equal(most, 1)
+})
+
+for (const [overlapCurrentToken, expected] of [[undefined, ['ada', 'bob', 'eve']], [false, ['ada', 'bob']]]) {
+  test(`a run that hangs is ${expected[2] ? 'overtaken by default' : 'never overtaken on request'}`, async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const [caller, asked] = [new AsyncLocalStorage(), []]
+    function currentToken() {
+      asked.push(caller.getStore())
+      return caller.getStore() === 'bob' ? new Promise(() => undefined) : jwt(caller.getStore())
+    }
+    const client = clientOf(fetch, { currentToken, overlapCurrentToken })
+    for (const user of ['ada', 'bob', 'eve']) void caller.run(user, () => client.token())
+    await new Promise(setImmediate)
+    assert.deepEqual(asked, ['ada', 'bob'])
+    t.mock.timers.tick(25_000)
+    await new Promise(setImmediate)
+    assert.deepEqual(asked, expected)
+  })
+}
+
+test('addColumn sends erase only on request, because older nodes reject it', async () => {
+  const sent = []
+  const node = async target => sent.push(new URL(target).searchParams.get('erase')) && Response.json({})
+  const table = clientOf(node).table('t')
+  for (const erase of [true, false]) await table.addColumn({ name: 'x', type: 'any' }, { erase })
+  assert.deepEqual(sent, ['true', null])
+})
 
 test('a view without a token is refused', () => {
   for (const token of [undefined, null, '']) assert.throws(() => clientOf(fetch, { token: 'a' }).as(token), TypeError)
