@@ -229,7 +229,14 @@ public sealed class CsvTests : IAsyncLifetime
     [Theory]
     [InlineData("key,x\n1,5\" disk\n2,3\" disk", "", "1|x=5\" disk 2|x=3\" disk")]
     [InlineData("\"Sum\r\n(EUR)\",key,h:m\n5,1,a", "", "1|Sum (EUR)=5|h_m=a")]
-    [InlineData("key,x\n1,\"15,224\"\n2,980", "--decimal point", "1|x=15224 2|x=980")]
+    [InlineData("key,x\n1,\"15,224\"\n2,980", "--decimal point", "1|x=15224 2|x=980", "--column 'x:string'")]
+    [InlineData("key;x\n1;702.611.150", "--decimal comma", "1|x=702611150", "--column 'x:string'")]
+    [InlineData("key;x\n1;1.150\n2;1,5", "--decimal comma", "1|x=1150 2|x=1.5")]
+    [InlineData("id,x\n1,WA\n\n2,ID\n3,OR", "--key id", "1|x=WA 2|x=ID 3|x=OR", "read as a row")]
+    [InlineData("key,x\na,b\n\nc,key", "", "a|x=b c|x=key", "read as a row")]
+    [InlineData("key,x\n\na,KEY", "", "a|x=KEY", "read as a row")]
+    [InlineData("key,x\n1,\"a\nkey, b, c\nd\"", "", "1|x=a\nkey, b, c\nd")]
+    [InlineData("\"Sorted by\nkey,y\n\"\nkey,x\n1,a", "", "1|x=a")]
     [InlineData(
         "key;x;ip\n1;1.219,90;10.100.100.200",
         "--decimal comma",
@@ -271,6 +278,7 @@ public sealed class CsvTests : IAsyncLifetime
 
     [Theory]
     [InlineData("By,Key\n\nkey,x\n1,a", "", "--header-line")]
+    [InlineData("By,Key\nOn,Monday\n\nkey,x\n1,a", "", "--header-line")]
     [InlineData("Title\na;b\n1;2", "--generate-keys uuid", "--header-line")]
     [InlineData("key,x\n1,a\n1,b", "--unique-keys", "line 3")]
     [InlineData("key,x\n1,é", "--encoding latin1", "the file is UTF-8")]

@@ -56,6 +56,8 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             from separator in options.Separator?.ToString() ?? ",;\t|"
             select Read(start, new(line.Index + 1, line.Item, separator, []), key, options)
         ).ToList();
+        var quoted = LinesInQuotes(lines).ToHashSet();
+        _ = lines.RemoveAll(each => quoted.Contains(each.Line));
         var blank = lines
             .Where(static each => each is { Headings.Length: > 0, Filled: 0 })
             .Select(static each => each.Line)
@@ -121,6 +123,16 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             return header.Checked(options);
         }
 
+        // Empty lines follow titles, but also divide rows. A header has no numbers, and spells the key as the user
+        // does. If that does not decide, a line with rows directly below it is more likely the header than a title.
+        bool SpellsKey(CsvHeader line) =>
+            line.Keys.All(at => key!.Contains(line.Headings[at], StringComparison.Ordinal));
+        bool LooksLikeRow(CsvHeader line) =>
+            line.Headings.Any(CsvNumbers.LooksNumeric)
+            || (
+                isNamed && (SpellsKey(header) == SpellsKey(line) ? !blank.Contains(header.NextLine) : SpellsKey(header))
+            );
+
         var rivals = found.Where(each =>
             each.Line >= header.NextLine
             && each.Line <= header.Line + MaxTitleLines
@@ -131,7 +143,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         {
             var startsBlock = blank.Contains(rival.Line - 1) && !blank.Contains(rival.NextLine);
             if (
-                startsBlock
+                (startsBlock && !LooksLikeRow(rival))
                 || (rival.Width > header.Width && (rival.Separator == header.Separator || header.Width == 1))
             )
             {
@@ -141,7 +153,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
                 );
             }
 
-            if (isNamed)
+            if (isNamed || startsBlock)
             {
                 warnings.Add(rival.Line, rival.Text, "It is read as a row: if it is the header, say --header-line.");
             }
@@ -245,6 +257,23 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         Span<byte> bytes = stackalloc byte[MaxNameBytes];
         _ = Utf8.FromUtf16(name, bytes, out _, out var length);
         return Encoding.UTF8.GetString(bytes[..length]);
+    }
+
+    /// <summary>The lines that continue a quoted cell, with any separator that the quotes fit.</summary>
+    private static IEnumerable<int> LinesInQuotes(List<CsvHeader> lines)
+    {
+        var nextRecord = 0;
+        foreach (var readings in lines.GroupBy(static each => each.Line))
+        {
+            if (readings.Key < nextRecord)
+            {
+                yield return readings.Key;
+            }
+            else
+            {
+                nextRecord = readings.Max(static each => each.NextLine);
+            }
+        }
     }
 
     private static IEnumerable<int> LineStarts(byte[] text)

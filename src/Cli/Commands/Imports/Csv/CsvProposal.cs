@@ -6,14 +6,16 @@ namespace RaftCluster.Cli;
 /// For <c>--create</c>: finds the narrowest type that all cells of a column fit. A column whose cells suggest different
 /// types is text, and one with an empty cell is nullable.
 /// </summary>
-internal sealed class CsvProposal(int place, string name, CsvValues values)
+internal sealed class CsvProposal(int place, string name, CsvValues values, DecimalMark? mark)
 {
     private const int MinCodeLength = 4;
 
     private Column? _column;
     private (long Line, string Text)? _first;
     private (long Line, string Text)? _firstNonNumber;
+    private (long Line, string Text)? _firstGrouped;
     private long _numericLead;
+    private bool _hasFraction;
     private bool _hasEmpty;
     private bool _hasOnlyQuotedCodes = true;
 
@@ -46,7 +48,7 @@ internal sealed class CsvProposal(int place, string name, CsvValues values)
             where stated is not null || header.Keys.Length != 1 || header.Keys[0] != each.Index
             select (
                 Stated: stated is null ? null : stated with { Name = each.Item },
-                Proposal: new CsvProposal(each.Index, each.Item, values)
+                Proposal: new CsvProposal(each.Index, each.Item, values, options.Mark)
             )
         ).ToList();
         var quotesAll = true;
@@ -82,6 +84,13 @@ internal sealed class CsvProposal(int place, string name, CsvValues values)
             var column = values.Propose(name, cell);
             _firstNonNumber ??= column.Type is ColumnType.Number ? null : (record.Line, cell);
             _column = column == (_column ?? column) ? column : new Column(name, ColumnType.Text);
+            if (mark is not null)
+            {
+                var (fraction, group) = mark is DecimalMark.Comma ? (',', '.') : ('.', ',');
+                _hasFraction |= cell.Contains(fraction);
+                _firstGrouped ??= cell.Contains(group) ? (record.Line, cell) : null;
+            }
+
             _hasOnlyQuotedCodes &=
                 record.IsQuoted[place] && cell.Length == _first.Value.Text.Length && cell.All(char.IsAsciiDigit);
         }
@@ -104,6 +113,15 @@ internal sealed class CsvProposal(int place, string name, CsvValues values)
                 $"{name} has digits in quotes, and becomes a {chosen}: --column '{name}:{other}' changes that."
             );
             column = quotesAll ? column : new Column(name, ColumnType.Text);
+        }
+        else if (column.Type is ColumnType.Number && !_hasFraction && _firstGrouped is { } grouped)
+        {
+            // Without a fraction in the column, 702.611.150 may as well be an article number, and 128,256 a list.
+            warnings.Add(
+                grouped.Line,
+                grouped.Text,
+                $"{name} becomes a number, and loses its separators: --column '{name}:string' keeps them."
+            );
         }
         else if (_numericLead > 0 && _firstNonNumber is { } odd && !odd.Text.All(char.IsAsciiDigit))
         {
