@@ -191,18 +191,23 @@ public sealed class MovingSessionTests
     }
 
     [Fact]
-    public async Task Owner_does_not_wait_for_a_site_that_its_table_does_not_list()
+    public async Task Lost_site_that_a_table_does_not_list_blocks_no_session()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await using var asia = await StartAsync("asia");
         await ShareAsync(Two, eu, us);
         await LinkAsync(eu, us, asia);
+        await PartAsync(us, asia);
         await PartAsync(eu, asia);
 
         var session = Of(await asia.SendAsync("PUT", "/v1/tables/other", """{"sites":["asia","eu"]}"""));
 
         Assert.Equal(404, (await eu.GetAsync(Row, session)).Status);
+        Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
+        Assert.Equal(201, (await us.SendAsync("PUT", Row, "{}", session)).Status);
+        await PartAsync(eu, us);
+        Assert.Equal(503, (await us.GetAsync(Row, session, "Raft-Wait: 300ms")).Status);
     }
 
     [Fact]
@@ -399,6 +404,30 @@ public sealed class MovingSessionTests
         var read = await eu.SendAsync("POST", "/v1/txn?consistency=linearizable", ReadOfRow);
 
         Assert.Equal((200, "this-site"), (read.Status, read["Raft-Covers"]));
+    }
+
+    [Fact]
+    public async Task Owner_confirms_no_list_of_sites_that_it_has_extended()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        var known = ((SiteSessions)us.Services.Sites.Sessions).Progress.DefinitionOf("t")!;
+        Assert.True(await ConfirmsAsync());
+
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","asia"],"conflicts":"record"}""");
+
+        Assert.False(await ConfirmsAsync());
+
+        Task<bool> ConfirmsAsync() =>
+            us
+                .Services.Get<SiteService>()
+                .Owners.ConfirmsSitesAsync(
+                    "t",
+                    known,
+                    us.Services.Time.GetTimestamp(),
+                    TestContext.Current.CancellationToken
+                );
     }
 
     private static string Of(Answer response) => $"Raft-Session: {response["Raft-Session"]}";

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Sites;
 
 internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 {
-    public ISiteSessions Sessions { get; } = new SiteSessions(node);
+    public ISiteSessions Sessions { get; } = new SiteSessions(node, service.Owners);
 
     public bool HasIdentity => service.HasIdentity;
 

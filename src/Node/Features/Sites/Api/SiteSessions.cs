@@ -14,11 +14,11 @@ internal sealed class SiteSessions : ISiteSessions
     private volatile Identity? _identity;
     private volatile SiteProgress? _progress;
 
-    public SiteSessions(NodeServices node)
+    public SiteSessions(NodeServices node, TableOwners owners)
     {
         _node = node;
         _sharedRevision = new SharedRevision(node.Store);
-        _waits = new SiteWaits(node, this);
+        _waits = new SiteWaits(node, this, owners);
     }
 
     /// <summary>How far this node has the changes of other sites. Each change gives a new object.</summary>

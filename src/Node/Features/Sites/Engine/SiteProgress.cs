@@ -91,6 +91,8 @@ internal sealed class SiteProgress
         return relayed.ToImmutable();
     }
 
+    public TableDefinition? DefinitionOf(string table) => _sharedTables.GetValueOrDefault(table)?.Definition;
+
     public bool IsShared(string table) => _sharedTables.ContainsKey(table);
 
     /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
@@ -103,7 +105,8 @@ internal sealed class SiteProgress
     /// added to it, or have created a table of that name. The table's owner (the first of its sites) skips them,
     /// because it adds the sites itself.
     /// </param>
-    public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
+    /// <param name="isListCurrent">Whether the owner has confirmed the table's sites.</param>
+    public string? FindMissing(ImmutableArray<SitePosition> seen, string table, bool isListCurrent = false)
     {
         var shared = _sharedTables.GetValueOrDefault(table);
         foreach (var position in seen)
@@ -116,7 +119,7 @@ internal sealed class SiteProgress
             var isHere =
                 shared is null || shared.Definition.Sites.Contains(name)
                     ? HasArrived(position, shared)
-                    : shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
+                    : isListCurrent || shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
             if (!isHere)
             {
                 return name;

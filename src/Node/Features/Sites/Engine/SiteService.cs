@@ -30,6 +30,7 @@ internal sealed class SiteService : IAsyncDisposable
     {
         BacklogLimit = options.SiteBacklog;
         Client = new SiteClient(options, local.Time);
+        Owners = new TableOwners(local, Client);
         _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
         _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
         _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
@@ -59,6 +60,8 @@ internal sealed class SiteService : IAsyncDisposable
     }
 
     public SiteClient Client { get; }
+
+    public TableOwners Owners { get; }
 
     /// <summary>Tells other sites from copies of their disks.</summary>
     public SiteClaims Claims { get; }
