@@ -35,6 +35,7 @@ internal sealed partial class EntryApplication
     /// </summary>
     private long _leaderTime;
     private byte _entryFormat;
+    private long _backupIndex;
 
     public EntryApplication(IRowChanges rows, IOutcomeRecords stored, long revision)
     {
@@ -43,6 +44,9 @@ internal sealed partial class EntryApplication
         _direct = new DirectWrites(rows, _changes, _quotas, _shared, _indexed);
         LoadDerivedState(rows, revision);
     }
+
+    /// <summary><see cref="IStateMachine.BackupIndex"/> among the entries that this instance has applied.</summary>
+    public long BackupIndex => Volatile.Read(ref _backupIndex);
 
     /// <summary>Applies one entry.</summary>
     /// <param name="index">The entry's index, above the position's.</param>
@@ -62,6 +66,7 @@ internal sealed partial class EntryApplication
         var position = before with { Index = index, Term = term };
         if (entry.IsEmpty)
         {
+            Volatile.Write(ref _backupIndex, index);
             outcomes = [];
             return position;
         }
@@ -90,6 +95,11 @@ internal sealed partial class EntryApplication
         _rows.Expect(reader);
         for (var i = 0; reader.Next(out var transaction); i++)
         {
+            if (!Notes.IsLeaseCheckpoint(transaction.Transaction))
+            {
+                Volatile.Write(ref _backupIndex, index);
+            }
+
             _rows.Begin(isLast: i == outcomes.Length - 1);
             // Retain keeps the rows in an outcome until the response is sent: in memory, or in a file if they are many.
             outcomes[i] = _rows.Retain(

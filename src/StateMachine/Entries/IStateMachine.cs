@@ -48,6 +48,12 @@ public interface IStateMachine : IDisposable
     long AccessIndex => Applied.Index;
 
     /// <summary>
+    /// The log index that a backup must reach to be current. Only checkpoints of leases follow it, which a restore
+    /// discards. It increases before readers can see the entry. Safe from any thread.
+    /// </summary>
+    long BackupIndex => Applied.Index;
+
+    /// <summary>
     /// Called on the applying thread after <see cref="DefinitionsVersion"/> has increased, so it must be quick. May be
     /// null.
     /// </summary>

@@ -110,6 +110,10 @@ public static class Notes
         return quotas.Find(KvTable)?.FindViolation(KvTable, rows.SizeOf(KvTable), change) is not null;
     }
 
+    internal static bool IsLeaseCheckpoint(Transaction? transaction) =>
+        transaction is { Then: [Operation.Get { Table: Table, Key: var name }] }
+        && name.Span.StartsWith(CheckpointKeyPrefix);
+
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
     internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, long term)
     {

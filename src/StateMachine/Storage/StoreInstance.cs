@@ -54,6 +54,8 @@ internal sealed class StoreInstance : IDisposable
 
     public EntryApplication Application { get; }
 
+    public long BackupIndex => Math.Max(Start.Index, Application.BackupIndex);
+
     public Sites.SiteRevisions SiteRevisions => Application.SiteRevisionsSince(Start.Revision);
 
     /// <summary>The memory of the entry that is being applied.</summary>

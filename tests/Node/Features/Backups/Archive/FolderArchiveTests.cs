@@ -4,6 +4,7 @@ using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Node.Features.Backups.Age;
 using RaftCluster.Tests.Node.Features.Subscriptions;
@@ -472,6 +473,30 @@ public sealed class FolderArchiveTests : IAsyncLifetime
 
         static string GoldenArchive([CallerFilePath] string test = "") =>
             Path.Combine(Path.GetDirectoryName(test)!, "..", "golden", "archive-0.4.0");
+    }
+
+    [Fact]
+    public async Task Checkpoint_of_leases_makes_no_segment_unless_it_shares_its_entry()
+    {
+        await StartAsync();
+        var checkpoint = Notes.Encode(new LeaseCheckpoint(new LeaseClock(0, _node.Node.Consensus.LedTerm, 1, 1), []));
+
+        _node.Node.Consensus.Apply([checkpoint]);
+        Assert.Equal(0, await CountAfterWholeRoundAsync());
+
+        _node.Node.Consensus.Apply([Notes.EncodeOffsetKeys(), checkpoint]);
+        Assert.Equal(1, await CountAfterWholeRoundAsync());
+
+        async Task<int> CountAfterWholeRoundAsync()
+        {
+            for (var round = 0; round < 2; round++)
+            {
+                var caughtUp = _node.Report.Segments!.CaughtUpAt;
+                await _node.UntilAsync(report => report.Segments!.CaughtUpAt > caughtUp);
+            }
+
+            return Count("*.raftsegment");
+        }
     }
 
     private static string TimeText(long microseconds) =>
