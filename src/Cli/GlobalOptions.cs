@@ -156,6 +156,11 @@ internal sealed class GlobalOptions
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
             Endpoints = endpoints,
+            OnStateVersionRaised = version =>
+                terminal.Error.WriteLine(
+                    $"warning: the cluster's state version has risen to {version}. "
+                        + "No node can be rolled back to a release that lacks it."
+                ),
             ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM"))?.ToLowerInvariant() switch
             {
                 null or "" => null,

@@ -120,6 +120,11 @@ public sealed record RaftClusterOptions
     /// </summary>
     public bool RejectEmptyPrefix { get; init; }
 
+    /// <summary>
+    /// Gets the cluster's new state version if that rose during a call, which rules out a rollback. It must not throw.
+    /// </summary>
+    public Action<int>? OnStateVersionRaised { get; init; }
+
     /// <summary>Creates the logger for the category <c>RaftCluster.Client</c>; null disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 

@@ -38,6 +38,11 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     public int Priority => AssignedPriority ?? DefaultPriority;
 
     /// <summary>
+    /// Whether an operator has stated that this learner gets a vote, so that its node's option can't overrule that.
+    /// </summary>
+    public bool IsPromotionAssigned { get; init; }
+
+    /// <summary>
     /// Whether it is a read replica: a learner that never votes and has no data of its own, so it may vanish at any
     /// time. This never changes while it is a member.
     /// </summary>
@@ -71,6 +76,12 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 
     /// <summary>The oldest state version whose nodes can read a <see cref="Nonce"/>.</summary>
     public const int FirstWithNonce = 6;
+
+    /// <summary>
+    /// The oldest state version that is reached only while all members respond. Programs of earlier releases rely on
+    /// reaching the lower ones while a member is down.
+    /// </summary>
+    public const int FirstNeedingAllMembers = 9;
 
     public const int MaximumMembers = 64;
 

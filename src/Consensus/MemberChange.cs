@@ -11,11 +11,15 @@ public abstract record MemberChange(string Id)
         /// <inheritdoc cref="ConfiguredMember.Zone"/>
         public string? Zone { get; init; }
 
+        /// <inheritdoc cref="ConfiguredMember.IsPromotionAssigned"/>
+        public bool IsPromotionAssigned { get; init; }
+
         public ConfiguredMember ToLearner() =>
             new(Member, MemberRole.Learner, IsReplica ? Promotion.Never : Promotion)
             {
                 IsReplica = IsReplica,
                 Zone = Zone,
+                IsPromotionAssigned = IsPromotionAssigned,
             };
     }
 
@@ -92,7 +96,7 @@ public enum MembershipRejection : byte
     /// <summary>The member leads, and no other node can take over now.</summary>
     NobodyToLead = 8,
 
-    /// <summary>Members could not apply or read it: their version is older, as far as is known.</summary>
+    /// <summary>Members could not apply or read it: their version is older, or may be.</summary>
     MembersTooOld = 9,
 
     /// <summary>The member is a read replica, which can't get a vote.</summary>

@@ -141,6 +141,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know which members are read replicas, and their zones.</summary>
     public const byte OfReadReplicas = 8;
 
+    /// <summary>The oldest format whose readers know that an operator has stated a learner's promotion.</summary>
+    public const byte OfAssignedPromotions = 9;
+
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 

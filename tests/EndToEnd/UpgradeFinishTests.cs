@@ -17,8 +17,12 @@ public sealed class UpgradeFinishTests
         _ = await node.Client.PutAsync("a", "1");
 
         Assert.Equal(EntryCodec.Format, StatusReport.NewestStateVersion);
+        Assert.Equal(
+            RaftCluster.Node.Consensus.ClusterConfiguration.FirstNeedingAllMembers - 1,
+            StatusReport.LastRaisedWithoutAll
+        );
         Assert.Contains(
-            "state version 8: the newest formats",
+            "state version 9: the newest formats",
             await RunAsync(node, 0, "status"),
             StringComparison.Ordinal
         );
@@ -30,7 +34,7 @@ public sealed class UpgradeFinishTests
         await using var cluster = await TestCluster.StartAsync(1, "--state-version", "3");
         var node = cluster.Nodes[0];
         _ = await node.Client.PutAsync("a", "1");
-        Assert.Contains("3 of 8: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+        Assert.Contains("3 of 9: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
         var refusal = await RunAsync(node, ExitCodes.Rejected, "upgrade", "finish");
         Assert.Contains("n1 applies up to 3", refusal, StringComparison.Ordinal);
 
@@ -38,11 +42,11 @@ public sealed class UpgradeFinishTests
         node.StartWith();
         await cluster.ReadyAsync();
         _ = await node.Client.PutAsync("a", "2");
-        Assert.Contains("3 of 8: a rollback is possible", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+        Assert.Contains("3 of 9: a rollback is possible", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
 
-        Assert.Contains("state version 8", await RunAsync(node, 0, "upgrade", "finish"), StringComparison.Ordinal);
+        Assert.Contains("state version 9", await RunAsync(node, 0, "upgrade", "finish"), StringComparison.Ordinal);
         using var again = JsonDocument.Parse(await RunAsync(node, 0, "upgrade", "finish", "--json"));
-        Assert.Equal(8, again.RootElement.GetProperty("stateVersion").GetInt32());
+        Assert.Equal(9, again.RootElement.GetProperty("stateVersion").GetInt32());
     }
 
     private static async Task<string> RunAsync(NodeProcess node, int code, params string[] arguments)

@@ -62,7 +62,7 @@ internal static class MemberCommand
                             context.Parsed.GetRequiredValue(id),
                             context.Parsed.GetRequiredValue(url),
                             context.Parsed.GetRequiredValue(peer),
-                            context.Parsed.GetRequiredValue(promote)
+                            context.Parsed.GetValue(promote)
                         ),
                         context.Cancellation
                     )
@@ -240,7 +240,7 @@ internal static class MemberCommand
                     }
 
                     await client.Members.AddAsync(
-                        new NewMember(replacement, parsed.GetRequiredValue(url), parsed.GetRequiredValue(peer)),
+                        new NewMember(replacement, parsed.GetRequiredValue(url), parsed.GetRequiredValue(peer), "auto"),
                         cancellation
                     );
                     await AwaitVoteAsync(context, client, replacement, parsed.GetValue(within));
@@ -305,9 +305,16 @@ internal static class MemberCommand
         while (true)
         {
             var members = await client.Members.ListAsync(context.Cancellation);
-            if (members.Members.FirstOrDefault(member => member.Id == id) is { Role: "voter" })
+            var replacement = members.Members.FirstOrDefault(member => member.Id == id);
+            if (replacement is { Role: "voter" })
             {
                 return;
+            }
+
+            // The node's own --promote is in effect if it joined first, or if the cluster's upgrade is not finished.
+            if (replacement is { Promote: "manual" or "never" })
+            {
+                _ = await client.Members.AlterAsync(id, new MemberChange { Promote = "auto" }, context.Cancellation);
             }
 
             if (time.GetElapsedTime(started) > within)
@@ -439,9 +446,9 @@ internal static class MemberCommand
     {
         var option = new Option<string>("--promote")
         {
-            Description = "How it gets a vote: auto when it has caught up, manual, or never.",
+            Description =
+                "How it gets a vote: auto when it has caught up, manual, or never. By default its node decides.",
             HelpName = "way",
-            DefaultValueFactory = _ => "auto",
         };
         option.Validators.Add(result =>
         {

@@ -127,7 +127,10 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// The newest state version that this release's nodes support. The state version determines which log and storage
     /// formats a cluster uses.
     /// </summary>
-    internal const int NewestStateVersion = 8;
+    internal const int NewestStateVersion = 9;
+
+    /// <summary>The newest state version that a cluster can reach while a member is down.</summary>
+    internal const int LastRaisedWithoutAll = 8;
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
     {
@@ -192,14 +195,25 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
             }
 
             var older = known.Where(status => status.OwnStateVersion < newest).Select(status => status.Node).ToArray();
-            if (older.Length > 0)
+            var down = Views
+                .Where(view => view is { Status: null, IsReplica: false })
+                .Select(view => view.Id)
+                .ToArray();
+            if (older.Length + down.Length == 0)
             {
-                return $"state version {used} of {newest}: held back by {string.Join(", ", older)}";
+                return $"state version {used} of {newest}: a rollback is possible until 'raftctl upgrade finish', "
+                    + "or until a request needs a newer format";
             }
 
-            return Views.Any(view => view is { Status: null, IsReplica: false })
-                ? $"state version {used} of {newest}: it can rise only when all members respond"
-                : $"state version {used} of {newest}: a rollback is possible until 'raftctl upgrade finish'";
+            var reachable = Math.Min(
+                known.Min(status => status.OwnStateVersion) ?? used,
+                down.Length > 0 ? LastRaisedWithoutAll : newest
+            );
+            return $"state version {used} of {newest}: "
+                + $"held back by {string.Join(", ", older.Concat(down.Select(id => $"{id} (down)")))}"
+                + (
+                    reachable > used ? $"; a request may still raise it to {reachable}, which rules out a rollback" : ""
+                );
         }
     }
 

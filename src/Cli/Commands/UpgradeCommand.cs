@@ -13,7 +13,14 @@ internal static class UpgradeCommand
             "finish",
             "Lets the cluster use the newest formats. Older releases can't run in it afterwards."
         );
-        finish.SetAction(CommandContext.ClientAction(terminal, globals, FinishAsync));
+        finish.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                FinishAsync,
+                static options => options with { OnStateVersionRaised = null }
+            )
+        );
         return new Command("upgrade", "Finishes an upgrade.") { finish };
     }
 

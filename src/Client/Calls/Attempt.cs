@@ -81,6 +81,8 @@ internal sealed record ResponseHeaders(
     /// <summary>The text of the header <c>Warning</c>.</summary>
     internal string? Warning { get; init; }
 
+    internal long? RaisedStateVersion { get; init; }
+
     /// <summary>The rows that the node read for a list.</summary>
     internal long? Scanned { get; init; }
 

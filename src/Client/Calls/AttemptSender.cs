@@ -122,7 +122,16 @@ internal sealed class AttemptSender(
             );
             var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
             addresses.Observe(endpoint, IssuedSession(call.Session, parsed));
-            return parsed with { SentAt = timer.StartedAt, Endpoint = endpoint };
+            if (parsed.Headers.RaisedStateVersion is { } raised)
+            {
+                options.OnStateVersionRaised?.Invoke(int.CreateSaturating(raised));
+            }
+
+            return parsed with
+            {
+                SentAt = timer.StartedAt,
+                Endpoint = endpoint,
+            };
         }
         catch (OperationCanceledException stopped)
         {

@@ -8,8 +8,10 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The newest format. It adds read replicas and zones.</summary>
-    private const byte Format = 6;
+    /// <summary>The newest format. It adds <see cref="AssignedAuto"/>.</summary>
+    private const byte Format = 7;
+
+    private const byte FormatWithReplicas = 6;
 
     private const byte FormatWithPriorities = 5;
 
@@ -27,6 +29,9 @@ internal static class ConfigurationCodec
     private const byte FormatWithIpAddresses = 2;
 
     private const byte FormatWithoutStateVersion = 1;
+
+    /// <summary>The promotion of a learner with <see cref="ConfiguredMember.IsPromotionAssigned"/>.</summary>
+    private const byte AssignedAuto = 4;
 
     private const ushort NoPriority = ushort.MaxValue;
 
@@ -49,7 +54,7 @@ internal static class ConfigurationCodec
         foreach (var member in configuration.Members)
         {
             writer.U8((byte)member.Role);
-            writer.U8((byte)member.Promotion);
+            writer.U8(member.IsPromotionAssigned ? AssignedAuto : (byte)member.Promotion);
             writer.ShortText(member.Id);
             writer.ShortText(Addresses.Format(member.Member.Url));
             writer.ShortText(member.Member.Peer.ToString());
@@ -58,7 +63,7 @@ internal static class ConfigurationCodec
                 writer.U16(checked((ushort)(member.AssignedPriority ?? NoPriority)));
             }
 
-            if (format == Format)
+            if (format >= FormatWithReplicas)
             {
                 writer.U8(member.IsReplica ? (byte)1 : (byte)0);
                 writer.ShortText(member.Zone ?? "");
@@ -88,13 +93,13 @@ internal static class ConfigurationCodec
         var members = new List<ConfiguredMember>();
         for (var left = reader.U16(); left > 0; left--)
         {
-            var member = ReadMember(ref reader);
+            var member = ReadMember(ref reader, format);
             if (format >= FormatWithPriorities)
             {
                 member = member with { AssignedPriority = ReadPriority(ref reader) };
             }
 
-            members.Add(format == Format ? ReadReplicaAndZone(ref reader, member) : member);
+            members.Add(format >= FormatWithReplicas ? ReadReplicaAndZone(ref reader, member) : member);
         }
 
         // Reject trailing bytes, an impossible number of members, and duplicate names.
@@ -116,17 +121,20 @@ internal static class ConfigurationCodec
     private static byte FormatOf(ClusterConfiguration configuration) =>
         configuration switch
         {
-            { HasReplicasOrZones: true } => Format,
+            _ when configuration.Members.Any(static member => member.IsPromotionAssigned) => Format,
+            { HasReplicasOrZones: true } => FormatWithReplicas,
             { HasPriorities: true } => FormatWithPriorities,
             { Nonce: not 0 } => FormatWithNonce,
             { HasNames: true } => FormatWithDnsNames,
             _ => FormatWithIpAddresses,
         };
 
-    private static ConfiguredMember ReadMember(ref SpanReader reader)
+    private static ConfiguredMember ReadMember(ref SpanReader reader, byte format)
     {
         var role = (MemberRole)reader.U8();
-        var promotion = (Promotion)reader.U8();
+        var code = reader.U8();
+        var isAssigned = code == AssignedAuto && format == Format;
+        var promotion = isAssigned ? Promotion.Auto : (Promotion)code;
         var id = reader.ShortText();
         var url = reader.ShortText();
         var peer = reader.ShortText();
@@ -145,7 +153,10 @@ internal static class ConfigurationCodec
             );
         }
 
-        return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion);
+        return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion)
+        {
+            IsPromotionAssigned = isAssigned,
+        };
     }
 
     private static ConfiguredMember ReadReplicaAndZone(ref SpanReader reader, ConfiguredMember member)

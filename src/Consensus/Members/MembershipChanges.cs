@@ -122,6 +122,13 @@ internal sealed partial class MembershipChanges(
 
             // 3. Check the rules again, propose the new configuration, and wait for its commit.
             var response = await CommitAsync(term, preparedUnder, change, cancellation);
+            var before = preparedUnder.Configuration.StateVersion;
+            var isFirstVersion = change is MemberChange.Raise { StateVersion: ClusterConfiguration.Undecided };
+            if (response is MembershipResponse.Done { Changed: true } && next.StateVersion > before && !isFirstVersion)
+            {
+                Log.Raised(logger, next.StateVersion);
+            }
+
             if (verdict.Warning is not { } warning || response is not MembershipResponse.Done { Changed: true } done)
             {
                 return response;
@@ -179,7 +186,16 @@ internal sealed partial class MembershipChanges(
                         or MembershipRejection.LearnerBehind
                         or MembershipRejection.MembersTooOld,
                 };
-            if (!dependsOnMembers || !mayStateChange || cancellation.IsCancellationRequested)
+
+            // A member that was stopped a moment ago still counts as responding, so wait for its next heartbeat.
+            var awaitsContact = MembershipRules
+                .MustRespond(view, change, decision)
+                .Any(id => view.HealthOf(id).LastContact > time.GetElapsedTime(started));
+            if (awaitsContact)
+            {
+                cancellation.ThrowIfCancellationRequested();
+            }
+            else if (!dependsOnMembers || !mayStateChange || cancellation.IsCancellationRequested)
             {
                 return decision;
             }
@@ -439,5 +455,12 @@ internal sealed partial class MembershipChanges(
 
         [LoggerMessage(1304, LogLevel.Warning, "{Warning}")]
         public static partial void RemovedAsDead(ILogger logger, string warning);
+
+        [LoggerMessage(
+            1319,
+            LogLevel.Warning,
+            "has raised the state version to {StateVersion}: no node can be rolled back to a release that lacks it"
+        )]
+        public static partial void Raised(ILogger logger, int stateVersion);
     }
 }

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine;
+
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>
@@ -11,8 +13,10 @@ internal sealed partial class MembershipRules
         switch (view.Current.Find(joining.Id))
         {
             case { } same when same.Member == joining.Member && same.IsReplica == joining.IsReplica:
-                var promotion = new MemberChange.Alter(same.Id) { Promotion = PromotionOf(same, joining) };
-                return DecideAlteration(view, same, promotion);
+                var repeated = WithStorablePromotion(view, WithPromotionOf(same, PromotionSource(same, joining)));
+                return repeated == same
+                    ? new MembershipDecision.Nothing()
+                    : new MembershipDecision.Propose(view.Current.With(repeated));
             case { IsReplica: false } when joining.IsReplica:
                 return Reject(
                     MembershipRejection.MemberExists,
@@ -46,23 +50,42 @@ internal sealed partial class MembershipRules
             else if (UnstartedMember.Is(member) && member.Member.Peer.Equals(joining.Member.Peer))
             {
                 remaining = remaining.Without(member.Id);
-                joining = joining with
+                joining = WithPromotionOf(joining, PromotionSource(member, joining)) with
                 {
-                    Promotion = PromotionOf(member, joining),
                     AssignedPriority = member.AssignedPriority,
                 };
             }
         }
 
         view = view with { Current = remaining };
-        return CheckAddresses(view, joining) ?? DecideWithinLimit(view, joining);
+        return CheckAddresses(view, joining) ?? DecideWithinLimit(view, WithStorablePromotion(view, joining));
     }
 
-    /// <summary>A learner gets a vote by itself only if both its node and whoever has added it want that.</summary>
-    private static Promotion PromotionOf(ConfiguredMember added, ConfiguredMember joining) =>
-        joining.IsReplica || added is { IsVoter: false, Promotion: Promotion.Auto }
-            ? joining.Promotion
-            : added.Promotion;
+    /// <summary>A stated promotion holds. Only the default gives way to that of the node that joins.</summary>
+    private static ConfiguredMember PromotionSource(ConfiguredMember added, ConfiguredMember joining) =>
+        joining.IsReplica || added is { IsVoter: false, Promotion: Promotion.Auto, IsPromotionAssigned: false }
+            ? joining
+            : added;
+
+    private static ConfiguredMember WithPromotionOf(ConfiguredMember member, ConfiguredMember source) =>
+        member with
+        {
+            Promotion = source.Promotion,
+            IsPromotionAssigned = source.IsPromotionAssigned,
+        };
+
+    /// <summary>
+    /// Only a learner's <c>auto</c> needs the mark that it was stated. The mark never raises the state version, because
+    /// replacing a dead member must work during an upgrade, and must not rule out a rollback.
+    /// </summary>
+    private static ConfiguredMember WithStorablePromotion(MembershipView view, ConfiguredMember member) =>
+        member is { IsVoter: false, Promotion: Promotion.Auto }
+        && view.Current.StateVersion >= EntryFormats.OfAssignedPromotions
+            ? member
+            : member with
+            {
+                IsPromotionAssigned = false,
+            };
 
     /// <summary>
     /// In a full cluster, the read replica with the longest silence gives way. To another replica it does so only if it

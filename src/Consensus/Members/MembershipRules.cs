@@ -99,6 +99,15 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             decision = WithVersionThatReads(view, proposal.Next);
         }
 
+        var down = MustRespond(view, change, decision).Where(id => !Responds(view, id)).ToArray();
+        if (down.Length > 0)
+        {
+            return Reject(
+                MembershipRejection.MembersTooOld,
+                $"the state version can rise only while all members respond: start or remove {string.Join(", ", down)}"
+            );
+        }
+
         // Older releases can't read a configuration with DNS names (HasNames). If the current one has a name already,
         // all members have passed this check.
         if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
@@ -123,6 +132,24 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
                 + $"bring all nodes to this version first, and state IP addresses until then"
         );
     }
+
+    /// <summary>
+    /// The members that must be running for a decision that raises the state version. One that is down may be in the
+    /// middle of a rollback, and could not start again. A new cluster gets more than was requested, but no more than
+    /// the release that created it has, so only the requested version counts.
+    /// </summary>
+    public static IEnumerable<string> MustRespond(
+        MembershipView view,
+        MemberChange change,
+        MembershipDecision decision
+    ) =>
+        decision is MembershipDecision.Propose { Next.StateVersion: var next }
+        && next > view.Current.StateVersion
+        && ((change as MemberChange.Raise)?.StateVersion ?? next) >= ClusterConfiguration.FirstNeedingAllMembers
+            ? view
+                .Current.Members.Where(member => !member.IsReplica && member.Id != view.Leader)
+                .Select(member => member.Id)
+            : [];
 
     /// <summary>Older releases can't read priorities or read replicas, so the first raises the state version.</summary>
     private static MembershipDecision WithVersionThatReads(MembershipView view, ClusterConfiguration next)
@@ -295,6 +322,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         return new ConfiguredMember(member, alter.Role ?? old.Role, promotion)
         {
             AssignedPriority = alter.Priority ?? old.AssignedPriority,
+            IsPromotionAssigned = alter.Promotion is not null || old.IsPromotionAssigned,
             IsReplica = old.IsReplica,
             Zone = alter.Zone is "" ? null : alter.Zone ?? old.Zone,
         };
@@ -303,7 +331,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
     /// <summary>Decides on a change of a member's addresses, priority or role.</summary>
     private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
     {
-        var altered = WithChanges(old, alter);
+        var altered = WithStorablePromotion(view, WithChanges(old, alter));
         if (altered == old)
         {
             return new MembershipDecision.Nothing();

@@ -29,6 +29,7 @@ internal static class HeaderNames
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";
     public const string Covers = "Raft-Covers";
+    public const string StateVersionRaised = "Raft-State-Version-Raised";
 
     /// <summary>The revision of a deleted or expired row's tombstone, in a table without a leader.</summary>
     public const string Tombstone = "Raft-Tombstone";

@@ -32,7 +32,7 @@ public sealed class MemberTests
     [Theory]
     [InlineData(
         "POST /v1/members",
-        """{"id":"n2","url":"http://127.0.0.1:3","peer":"127.0.0.1:4","promote":"auto"}""",
+        """{"id":"n2","url":"http://127.0.0.1:3","peer":"127.0.0.1:4"}""",
         "add",
         "n2",
         "http://127.0.0.1:3",
@@ -111,7 +111,7 @@ public sealed class MemberTests
     {
         await using var node = await NodeAsync();
         _ = node.On("GET", "/v1/members", 200, Members);
-        _ = node.On("POST", "/v1/members", 201, Members);
+        _ = node.On("POST", "/v1/members", 201, Members).On("PATCH", "/v1/members/n2", 200, Members);
         var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(
@@ -128,6 +128,12 @@ public sealed class MemberTests
             )
         );
         Assert.Contains("nothing was removed", prompt.Error, StringComparison.Ordinal);
+        foreach (var line in (string[])["POST /v1/members", "PATCH /v1/members/n2"])
+        {
+            var body = node.Requests.First(asked => asked.Line == line).Body;
+            Assert.Equal("auto", JsonElement.Parse(body).GetProperty("promote").GetString());
+        }
+
         Assert.DoesNotContain(node.Requests, asked => asked.Line.StartsWith("DELETE", StringComparison.Ordinal));
     }
 

@@ -235,7 +235,7 @@ internal static class ApiTour
                     .. status.Members.Select(member =>
                         member with
                         {
-                            Configured = member.Configured with { AssignedPriority = 200 },
+                            Configured = member.Configured with { AssignedPriority = 200, IsPromotionAssigned = true },
                             FedBy = "n1",
                         }
                     ),

@@ -50,7 +50,7 @@ internal static class ClusterRequests
         switch (response)
         {
             case MembershipResponse.Done done:
-                var members = Members(node) with { Warning = done.Warning };
+                var members = Members(node) with { Warning = done.Warning ?? PromotionWarning(change, done) };
                 return new Result.MembersListed(members, IsAdded: done.Changed && change is MemberChange.Add);
             case MembershipResponse.NotLeader:
                 return null;
@@ -67,6 +67,16 @@ internal static class ClusterRequests
                 return new Result.Rejected(ProblemOf(response));
         }
     }
+
+    private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done) =>
+        change is MemberChange.Add { IsPromotionAssigned: true }
+        && done.Now.Configuration.Find(change.Id) is { IsVoter: false, IsPromotionAssigned: false } learner
+            ? (
+                learner.Promotion is Promotion.Auto
+                    ? $"until the upgrade is finished, the option --promote of {change.Id} overrules this promotion"
+                    : $"{change.Id} is already a member, and keeps its promotion"
+            ) + $". If it stays a learner, run 'raftctl member promote {change.Id}'"
+            : null;
 
     public static MembersBody Members(NodeServices node)
     {

@@ -20,7 +20,7 @@ internal sealed record MembersBody(
         int StateVersion = 0,
     [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
         string? HistoryId = null,
-    [Described("After a removal without a hand-over: which writes may be lost.")] string? Warning = null
+    [Described("Which writes a removal may have lost, or that a stated promotion may not hold.")] string? Warning = null
 )
 {
     /// <summary>Converts it to a configuration.</summary>
@@ -66,7 +66,9 @@ internal sealed record MemberBody(
     [Described("Present for a read replica: a learner that never votes, and is removed when it stops.")]
         bool? Replica = null,
     [Described("Its node's option --zone; absent until the cluster has a read replica.")] string? NodeZone = null,
-    [Described("The member from which a read replica gets the log and snapshots.")] string? FedBy = null
+    [Described("The member from which a read replica gets the log and snapshots.")] string? FedBy = null,
+    [Described("Present for a learner whose promote was stated as auto. Its option --promote then has no effect.")]
+        bool? PromoteAssigned = null
 )
 {
     /// <summary>Describes a member as the leader sees it. <c>lastIndex</c> is the end of the leader's log.</summary>
@@ -84,7 +86,8 @@ internal sealed record MemberBody(
             PriorityAssigned: status.Configured.AssignedPriority is null ? null : true,
             Replica: status.Configured.IsReplica ? true : null,
             NodeZone: status.Configured.Zone,
-            FedBy: status.FedBy
+            FedBy: status.FedBy,
+            PromoteAssigned: status.Configured.IsPromotionAssigned ? true : null
         );
 
     /// <summary>Converts it to a member.</summary>
@@ -99,6 +102,7 @@ internal sealed record MemberBody(
             ? new ConfiguredMember(new Member(Id, url, peer), role, promotion)
             {
                 AssignedPriority = PriorityAssigned is true ? Priority : null,
+                IsPromotionAssigned = PromoteAssigned is true,
                 IsReplica = Replica is true,
                 Zone = NodeZone,
             }

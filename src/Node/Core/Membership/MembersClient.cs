@@ -64,7 +64,9 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 options.Node,
                 Addresses.Format(options.Http),
                 options.Peer.ToString(),
-                MemberWords.Of(options.Replica ? Promotion.Never : options.Promote),
+                options is { Replica: false, Promote: Promotion.Auto }
+                    ? null
+                    : MemberWords.Of(options.Replica ? Promotion.Never : options.Promote),
                 // Earlier releases reject these two fields.
                 Replica: options.Replica ? true : null,
                 NodeZone: options.Replica ? options.Zone : null

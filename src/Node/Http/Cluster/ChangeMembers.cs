@@ -29,6 +29,13 @@ internal static class ChangeMembers
             return;
         }
 
+        // Up to 0.6.0, raftctl and joining nodes spell out the default promotion. Only the form of their request tells
+        // it from a stated one, which would give a vote to a node that has --promote never.
+        if (call.Request.Headers.UserAgent.Count == 0 && body.AsSpan().EndsWith(""","promote":"auto"}"""u8))
+        {
+            addition = addition! with { IsPromotionAssigned = false };
+        }
+
         await ClusterRequests.ChangeMembersAsync(call, addition, body);
     }
 

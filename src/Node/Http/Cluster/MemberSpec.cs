@@ -26,7 +26,7 @@ internal static class MemberSpec
                 Required("id", Identifier),
                 Required("url", _url),
                 Required("peer", _peer),
-                Optional("promote", _promote.Default("auto")),
+                Optional("promote", _promote, "How it gets a vote. By default, its node's --promote decides."),
                 Optional("role", Words("learner")),
                 Optional("replica", Bool, "A node with --replica sends true. It needs state version 8."),
                 Optional("nodeZone", Text, NodeZone)
@@ -117,8 +117,7 @@ internal static class MemberSpec
     public static EndpointSpec FinishUpgrade() =>
         new("finishUpgrade", "Raises the state version to the newest.")
         {
-            Description =
-                "Every member must run the newest version. Older versions can't run in the cluster afterwards.",
+            Description = "Every member must be up and run the newest version. Older ones can't run afterwards.",
             Parameters = RequestHeaders.OfLeader,
             Responses = [new(200, "The cluster has the newest state version.", Body.Json(_members))],
             Problems = [ChangeInProgress, NotSupported, CommitTimeout],

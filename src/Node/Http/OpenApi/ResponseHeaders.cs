@@ -40,6 +40,11 @@ internal static class ResponseHeaders
             "Present if the response covers less than Raft-Consistency or Raft-Site asked for. this-site: a shared "
                 + "table may lack other sites' writes. some-replicas: the replicas that responded may lack a write."
         ),
+        Header.Common(
+            HeaderNames.StateVersionRaised,
+            Int,
+            "The new state version, if it rose during this write. Releases that lack it can no longer run a member."
+        ),
     ];
 
     public static readonly Header WriteCount = Header.Common(

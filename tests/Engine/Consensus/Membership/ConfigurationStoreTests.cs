@@ -74,7 +74,7 @@ public sealed class ConfigurationStoreTests
         }
 
         Assert.Throws<InvalidDataException>(() => ConfigurationCodec.Decode([.. bytes, 0]));
-        bytes[0] = 7;
+        bytes[0] = 8;
         Assert.Throws<InvalidDataException>(() => ConfigurationCodec.Decode(bytes));
     }
 

@@ -227,6 +227,44 @@ public sealed class MembershipRulesTests
         Assert.Equal(Promotion.Never, Assert.IsType<MembershipDecision.Propose>(decision).Next.Find("n2")!.Promotion);
     }
 
+    [Theory]
+    [InlineData(9, true, Promotion.Auto)]
+    [InlineData(9, false, Promotion.Manual)]
+    [InlineData(8, true, Promotion.Manual)]
+    public void Stated_promotion_holds_where_it_can_be_stored(int version, bool isStated, Promotion expected)
+    {
+        var view = View("n1! n2l");
+        var stored = view.Current.Without("n2").WithStateVersion(version);
+
+        var format = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Auto) { IsPromotionAssigned = isStated });
+        _ = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Manual));
+
+        Assert.Equal((expected, version), (stored.Find("n2")!.Promotion, stored.StateVersion));
+        Assert.Equal((expected is Promotion.Auto ? 7 : 2, 2), (format, Apply(Change("promote n2"))));
+
+        int Apply(MemberChange change)
+        {
+            var decision = _rules.Decide(view with { Current = stored }, change);
+            var bytes = ConfigurationCodec.Encode((decision as MembershipDecision.Propose)?.Next ?? stored);
+            stored = ConfigurationCodec.Decode(bytes);
+            return bytes[0];
+        }
+    }
+
+    [Theory]
+    [InlineData("n1! n2 n3-", 9, true)]
+    [InlineData("n1! n2 n3#", 9, false)]
+    [InlineData("n1! n2 n3?", 9, false)]
+    [InlineData("n1! n2l#", 9, false)]
+    [InlineData("n1! n2 n3#", 8, true)]
+    [InlineData("n1! n2 n3#", ClusterConfiguration.Undecided, true)]
+    public void Only_a_raise_to_9_needs_all_members_up(string members, int version, bool isRaised)
+    {
+        var view = View(members) with { StateVersionOf = _ => 9 };
+
+        Assert.Equal(isRaised, _rules.Decide(view, new MemberChange.Raise(version)) is MembershipDecision.Propose);
+    }
+
     private static MembershipView View(string text)
     {
         var parts = text.Split(", ");

@@ -183,6 +183,28 @@ public sealed class StateVersionTests
         Assert.Equal(0, (await cluster.LeaderAsync(Cancellation)).Status.Configuration);
     }
 
+    [Fact]
+    public async Task Voter_that_has_just_stopped_holds_back_9_but_not_8()
+    {
+        await using var cluster = TestCluster.Make(3);
+        await cluster.StartAsync("n1");
+        await cluster.StartAsync("n2");
+        await cluster.StartAsync("n3", with: options => options with { Failover = FailoverMode.Manual });
+        await DoneAsync(cluster, OfFormat1);
+        await SaidAsync(cluster, "n3", EntryCodec.Format);
+        var leader = await cluster.LeaderAsync(Cancellation);
+
+        await cluster.StopAsync("n3");
+
+        Assert.IsType<Proposal.TooNew>(await leader.AllowAsync(9, Cancellation));
+        Assert.Null(await leader.AllowAsync(8, Cancellation));
+        await cluster.StartAsync("n3");
+        await Eventually.HoldsAsync(
+            "the version rises",
+            async () => await (await cluster.LeaderAsync(Cancellation)).AllowAsync(9, Cancellation) is null
+        );
+    }
+
     private static ConsensusOptions Beginning(ConsensusOptions options) => options with { BeginsWithNewest = true };
 
     private static ConsensusOptions Older(ConsensusOptions options) =>

@@ -110,6 +110,29 @@ public sealed class MembersTests
         );
     }
 
+    [Theory]
+    [InlineData(""","promote":"auto"}""", "User-Agent: curl", true)]
+    [InlineData(""", "promote": "auto"}""", "Accept: */*", true)]
+    [InlineData(""","promote":"auto"}""", "Accept: */*", false)]
+    [InlineData("}", "User-Agent: curl", false)]
+    public async Task Promotion_is_stated_unless_an_older_raftctl_sends_it(string end, string header, bool isStated)
+    {
+        var (leader, follower) = await TestNode.PairAsync();
+        await using var first = leader;
+        await using var second = follower;
+        MemberChange.Add? asked = null;
+        leader.Consensus.AnswerToChange = change =>
+        {
+            asked = (MemberChange.Add)change;
+            var unmarked = new ClusterConfiguration([asked.ToLearner() with { IsPromotionAssigned = false }]);
+            return new MembershipResponse.Done(new ConfigurationAt(1, 1, unmarked), Changed: true);
+        };
+
+        var added = await follower.SendAsync("POST", "/v1/members", New.Replace("}", end), header);
+
+        Assert.Equal((isStated, isStated), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
+    }
+
     [Fact]
     public async Task A_member_is_altered_and_removed_by_name_through_any_node()
     {

@@ -375,8 +375,8 @@ public sealed class OptionReaderTests
                 "--node n1 --data d --heartbeat-interval 300ms",
                 "--heartbeat-interval 300ms is too long: three must fit into the election timeout of 600ms"
             },
-            { "--node n1 --data d --state-version 1", "--state-version '1' is not an integer from 2 to 8" },
-            { "--node n1 --data d --state-version 9", "--state-version '9' is not an integer from 2 to 8" },
+            { "--node n1 --data d --state-version 1", "--state-version '1' is not an integer from 2 to 9" },
+            { "--node n1 --data d --state-version 10", "--state-version '10' is not an integer from 2 to 9" },
             { "--node n1 --data d --failover never", "--failover 'never' is not one of automatic, manual" },
             {
                 "--node n1 --data d --failover manual",
