@@ -13,7 +13,6 @@ from stored import differences, unpack
 RELEASE = RELEASES["0.4.0"]
 PORTS = {name: ports for name, ports in PORTS_WITH_LEARNERS.items() if name != "e5"}
 EU = [name for name in PORTS if name.startswith("e")]
-ARCHIVES = {"e2": "clear", "u1": "sealed"}
 # These restores read the archives after the build has added to them.
 CONTINUED = ["continued", "sealed, continued"]
 
@@ -21,10 +20,12 @@ CONTINUED = ["continued", "sealed, continued"]
 class Archives(Features):
     """Adds the kinds of questions that the record of 0.3.0 does not have."""
 
+    archives = {"e2": "clear", "u1": "sealed"}
+
     def __init__(self, programs, folder, release=RELEASE):
         super().__init__(programs, folder, release)
         unpack(release / "sample.tar.xz", folder)
-        for name in ARCHIVES.values():
+        for name in self.archives.values():
             shutil.copytree(folder / name, folder / f"stored-{name}")
         write_site_tokens(folder, {})
 
@@ -79,17 +80,18 @@ class Archives(Features):
         for stage in ("linked again", "new writes"):
             yield from self.compare(stage)
         wait("equal state hashes", lambda: len({get(PORTS[name][0], "/v1/cluster")["stateHash"] for name in EU}) == 1)
-        for name in ARCHIVES:
+        for name in self.archives:
             wait_for_archive(PORTS[name][0])
 
     def compare_continued(self):
-        yield from check_files(self.folder)
+        yield from check_files(self.folder, self.archives.values())
         write_site_tokens(self.folder, {})
-        for stage in CONTINUED:
-            yield from self.compare_alone(stage)
+        for stage in self.sample["restores"]:
+            if stage in CONTINUED:
+                yield from self.compare_alone(stage)
 
-    def compare_restored(self, stored):
-        for stage in [stored, *self.sample["restores"]]:
+    def compare_restored(self, *stored):
+        for stage in [*stored, *self.sample["restores"]]:
             if stage not in CONTINUED:
                 yield from self.compare_alone(stage)
 
@@ -168,11 +170,11 @@ def files(folder):
     return {str(file.relative_to(folder)) for file in folder.rglob("*") if file.is_file()}
 
 
-def check_files(folder):
+def check_files(folder, archives):
     """A node that understands its small files sets nothing aside, and continues its archive without a full backup."""
     for pattern in ("*damaged*", "leaderless.lost-*"):
         yield from (f"{file.relative_to(folder)} was set aside" for file in folder.glob(f"*/{pattern}"))
-    for name in ARCHIVES.values():
+    for name in archives:
         stored, now = files(folder / f"stored-{name}"), files(folder / name)
         yield from (f"{name}/{file} was removed" for file in stored - now)
         yield from (f"{name}/{file} does not build on the stored files" for file in now - stored if "-since" not in file)

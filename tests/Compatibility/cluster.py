@@ -13,14 +13,17 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32", "0.5.0": "c28f3fdb"}
+ROOT = HERE.parents[1]
+COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32", "0.5.0": "c28f3fdb",
+           "0.6.0": "ca73ce6c"}
+OLDEST, *_, NEWEST = COMMITS
 RELEASES = {version: HERE / version for version in COMMITS}
 ADMIN_TOKEN = "compat-admin-token-0123456789"
 # The stored nodes of 0.1.0 know each other by these HTTP and peer ports of 127.0.0.1. The other clusters use them in turn.
 PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
 # Those of 0.2.0: three nodes of the site eu, and one of the site us.
 PORTS_OF_SITES = {name: (24850 + number, 24860 + number) for number, name in enumerate(["e1", "e2", "e3", "u1"], 1)}
-# Those of 0.3.0 to 0.5.0: three voters and up to two learners of the site eu, one node of the site us, and the
+# Those of 0.3.0 to 0.6.0: three voters and up to two learners of the site eu, one node of the site us, and the
 # webhooks' receiver.
 PORTS_WITH_LEARNERS = {
     name: (24870 + number, 24880 + number) for number, name in enumerate(["e1", "e2", "e3", "e4", "e5", "u1"], 1)}
@@ -28,6 +31,9 @@ WEBHOOK_PORT = 24890
 # Seconds. Only a check that fails waits so long.
 TIMEOUT = 180
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("RAFT_", "OTEL_"))}
+# Most processes live for seconds, so they warm up as cheaply as those of tests/Support/ShortLivedProcesses.cs.
+ENVIRONMENT |= {"DOTNET_TC_CallCountThreshold": "1000", "DOTNET_TieredPGO": "0", "DOTNET_EnableWriteXorExecute": "0",
+                "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0"}
 NODE_OPTIONS = [
     # The sample must read the same on any date, also on one before it was made.
     "--keep-history", "forever", "--idempotency-keep", "596h", "--accept-history-time",

@@ -5,7 +5,7 @@ import re
 import socket
 
 import openapi
-from cluster import ADMIN_TOKEN, PORTS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait
+from cluster import ADMIN_TOKEN, PORTS, RELEASES, ROOT, Cluster, Failed, Transport, addresses, ask, get, run, wait
 from editor import Editor
 
 # Some series appear with the first request of their kind.
@@ -35,9 +35,10 @@ REQUESTS = [
 
 
 def check_commands(programs, folder):
-    """Yields the lines of the releases that the two command lines lack."""
+    """Yields the lines of the releases that the command lines lack."""
     yield from missing("raftctl", [*commands(programs.raftctl), *completions(programs.raftctl)])
     yield from missing("node", node_options(programs.node))
+    yield from missing("chaos", chaos_options(programs))
     yield from missing("exit-codes", exit_codes(programs, folder))
 
 
@@ -126,6 +127,15 @@ def node_options(node):
             yield name
             for pattern in (r"^  (--[a-z][\w-]*(?: [A-Z][\w:]*)?)  ", r"\[(--[a-z][\w-]*(?: [A-Z]+)?)\]"):
                 yield from (f"{name} {option}" for option in re.findall(pattern, done.stdout, re.M))
+
+
+def chaos_options(programs):
+    """A package for Linux has the program beside raftctl. Otherwise this checkout's build stands for it."""
+    for chaos in programs.folder / "raftcluster-chaos", ROOT / "chaos/bin/Release/net10.0/RaftCluster.Chaos":
+        if chaos.exists():
+            options = re.findall(r"^ +(?:-\w, )?(--[a-z][\w-]*)", run(chaos, "test", "--help").stdout, re.M)
+            return [f"raftcluster-chaos test {option}" for option in options]
+    raise Failed(f"{chaos} is missing: run 'dotnet build -c Release' first")
 
 
 def exit_codes(programs, folder):

@@ -18,8 +18,8 @@ ELECTING[ELECTING.index("--election-timeout") + 1] = "10s"
 class Timelines(Archives):
     """Adds the kinds of questions that the record of 0.4.0 does not have."""
 
-    def __init__(self, programs: Programs, folder: Path) -> None:
-        super().__init__(programs, folder, RELEASES["0.5.0"])
+    def __init__(self, programs: Programs, folder: Path, release: Path = RELEASES["0.5.0"]) -> None:
+        super().__init__(programs, folder, release)
         # The checks' own --wait is longer than the sample's.
         for options in self.sample["options"].values():
             del options[options.index("--wait") : options.index("--wait") + 2]
@@ -46,15 +46,20 @@ class Timelines(Archives):
             generated = json.loads(ask(port, "POST", path, "{}")[2]).get(question["member"], 0)
             return {"higher": question["above"] < int(generated) < 2**53}
         if kind == "page":
-            accept = "application/vnd.raftcluster.site-changes; format=4; deltas=1; echo=1"
-            page = ask(port, "GET", path, headers={"Accept": accept})[2]
-            head = json.loads(page[5 : 5 + int.from_bytes(page[1:5], "little")]) if page[0] == 4 else {}
+            form, head = page_head(port, path, 4)
             return {
-                "format": page[0],
+                "format": form,
                 "before": head.get("before"),
                 "returns": question["origin"] in json.dumps(head.get("returns")),
             }
         return super().answer(question)
+
+
+def page_head(port: int, path: str, form: int) -> tuple[int, Any]:
+    """Requests changes as a site that reads this format does. Returns the format and the head of the page."""
+    accept = f"application/vnd.raftcluster.site-changes; format={form}; deltas=1; echo=1"
+    page = ask(port, "GET", path, headers={"Accept": accept})[2]
+    return page[0], json.loads(page[5 : 5 + int.from_bytes(page[1:5], "little")]) if page[0] == form else {}
 
 
 def check_builds(record: Timelines) -> Iterator[str]:

@@ -50,6 +50,7 @@ PRESENT_HEADERS = [
     "Raft-Ttl",
     "Raft-Next",
     "Raft-Scanned",
+    "Raft-Table-Absent",
 ]
 GENERATED = {
     # Scenes write only times of the year 2001, so any other comes from the node's clock.

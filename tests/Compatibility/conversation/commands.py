@@ -21,6 +21,8 @@ def scenes() -> Iterator[Scene]:
             KEYS,
             command("get a/2", prints=True),
             command("get a/1 --json"),
+            command("get a/2 --read-from nearest", prints=True),
+            command("top"),
             command("get none"),
             command("get"),
             command("list --prefix a/ --json"),
@@ -159,5 +161,15 @@ def scenes() -> Iterator[Scene]:
     yield (
         "raftctl issuer",
         watched("/v1/issuers", command("issuer create shop --file shop.json", files={"shop.json": json.dumps(ISSUER)})),
+    )
+    undo = "undo --table t --to-revision <revision> --until-revision <mistake>"
+    yield (
+        "raftctl undo of one mistake",
+        [
+            *PEOPLE,
+            request(f"PATCH {ROWS}/a/1", {"n": 0}, keep={"mistake": "body.revision"}),
+            request(f"PATCH {ROWS}/a/1", {"name": "Eve"}),
+            *watched(ROWS, command(undo), command(f"{undo} --yes")),
+        ],
     )
     yield "raftctl watch", [KEYS, command("watch --from <revision> --table kv --limit 1 --json")]

@@ -1,4 +1,4 @@
-"""Plays scenes at one new node, a step at a time."""
+"""Plays scenes a step at a time, at one shared node or at the nodes that a scene starts."""
 
 import contextlib
 import json
@@ -14,8 +14,8 @@ from cluster import ADMIN_TOKEN, Cluster, Failed, Programs, Transport, ask, run,
 from features import WEBHOOKS, receiving
 from stored import quote
 
-from . import answers
-from .steps import Step, request
+from . import answers, nodes
+from .steps import NODES, Step, request
 
 # The collections that the player empties after a scene that has one of the words, with the paths of their items.
 COLLECTIONS = [
@@ -29,8 +29,8 @@ COLLECTIONS = [
 
 
 class Player:
-    def __init__(self, programs: Programs, folder: Path, port: int) -> None:
-        self.programs, self.folder, self.port = programs, folder, port
+    def __init__(self, cluster: Cluster, port: int) -> None:
+        self.cluster, self.programs, self.folder, self.port = cluster, cluster.programs, cluster.folder, port
         self.connection = Transport.connect(port)
         self.kept: dict[str, Any] = {}
 
@@ -38,13 +38,31 @@ class Player:
         """Returns an answer for each step. The node is empty afterwards, so a difference stays within its scene."""
         self.kept = {"scene": f"{zlib.crc32(name.encode()):08x}", "admin": ADMIN_TOKEN}
         try:
+            if "start" in steps[0]:
+                return self.play_apart(steps)
             played = [self.answer(step) for step in steps]
             self.clear(json.dumps(steps))
         except (OSError, Failed) as failure:
             raise Failed(f"{name}: {failure}") from failure
         return played
 
+    def play_apart(self, steps: list[Step]) -> list[dict[str, Any]]:
+        with Cluster(self.programs, self.folder / self.kept["scene"], []) as cluster:
+            player = Player(cluster, NODES["n1"][0])
+            player.kept = self.kept
+            with contextlib.closing(player.connection):
+                return [player.answer(step) for step in steps]
+
     def answer(self, step: Step) -> dict[str, Any]:
+        if "start" in step:
+            nodes.start(self.cluster, step["start"], step["options"])
+            return {}
+        if "stop" in step:
+            return {"exit": self.cluster.stop(step["stop"])[step["stop"]]}
+        if "members" in step:
+            return {"body": nodes.settled_members(self.cluster)}
+        if "retries" in step:
+            return dict(wait(step["command"], lambda: (done := self.call(step))["exit"] != step["retries"] and done))
         if "command" in step:
             return self.call(step)
         if "drain" in step:
@@ -76,7 +94,7 @@ class Player:
 
     def call(self, step: Step) -> dict[str, Any]:
         for name, text in step.get("files", {}).items():
-            (self.folder / name).write_bytes(text.encode())
+            (self.folder / name).write_bytes(text.encode(errors="surrogateescape"))
         settings = {
             "RAFT_TOKEN": self.fill(f"<{step.get('token', 'admin')}>"),
             "RAFT_ENDPOINTS": Transport.url(self.port),
@@ -132,6 +150,6 @@ def playing(programs: Programs, folder: Path) -> Iterator[Player]:
     with receiving(), Cluster(programs, folder) as cluster:
         port = cluster.start("n1", *WEBHOOKS)
         wait("a ready node", lambda: ask(port, "GET", "/readyz")[0] == 200)
-        player = Player(programs, folder, port)
+        player = Player(cluster, port)
         with contextlib.closing(player.connection):
             yield player

@@ -3,14 +3,14 @@
 import json
 import lzma
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
 from cluster import Programs
 from stored import differences
 
-from . import commands, stories, variations, walks
+from . import columns, commands, imports, members, stories, variations, walks
 from .player import playing
 from .steps import title
 
@@ -21,11 +21,13 @@ REASONS = ("wrong result: ", "security hole: ")
 Recording = list[dict[str, Any]]
 
 
-def record(programs: Programs, folder: Path) -> Recording:
+def record(programs: Programs, folder: Path, only: Collection[str] = ()) -> Recording:
     with playing(programs, folder) as player:
         document = player.read("GET /openapi.json")
-        scenes = [*variations.scenes(document, SEED), *walks.scenes(SEED), *commands.scenes(), *stories.scenes()]
-        return [{"name": name, "steps": steps, "answers": player.play(name, steps)} for name, steps in scenes]
+        scenes = [*variations.scenes(document, SEED), *walks.scenes(SEED)]
+        scenes += [scene for part in (commands, imports, columns, members, stories) for scene in part.scenes()]
+        chosen = [(name, steps) for name, steps in scenes if not only or name in only]
+        return [{"name": name, "steps": steps, "answers": player.play(name, steps)} for name, steps in chosen]
 
 
 def save(recording: Recording, release: Path) -> None:
@@ -49,7 +51,7 @@ def replay(recording: Recording, programs: Programs, folder: Path) -> Iterator[s
                     yield from differences(f"{place} | {part}", expected[part], actual[part])
 
 
-def unexplained(found: Iterable[str], permitted: str) -> Iterator[str]:
+def unexplained(found: Iterable[str], permitted: str, file: str = PERMITTED) -> Iterator[str]:
     """Yields the differences that no line permits, and the lines that lack a reason or permit nothing."""
     patterns, has_reason = {}, False
     for line in map(str.rstrip, permitted.splitlines()):
@@ -58,14 +60,14 @@ def unexplained(found: Iterable[str], permitted: str) -> Iterator[str]:
             continue
         has_reason = line.startswith(REASONS)
         if line and not has_reason and not line.startswith("#"):
-            yield f"{PERMITTED} names neither a wrong result nor a security hole for: {line.strip()}"
+            yield f"{file} names neither a wrong result nor a security hole for: {line.strip()}"
     used = set()
     for difference in found:
         matches = {line for line, pattern in patterns.items() if pattern.fullmatch(difference)}
         used |= matches
         if not matches:
             yield difference
-    yield from (f"{PERMITTED} permits a difference that is gone: {line}" for line in patterns if line not in used)
+    yield from (f"{file} permits a difference that is gone: {line}" for line in patterns if line not in used)
 
 
 def check(release: Path, programs: Programs, folder: Path) -> Iterator[str]:

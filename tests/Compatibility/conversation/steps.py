@@ -8,8 +8,15 @@ import json
 import shlex
 from typing import Any
 
+from cluster import PORTS_OF_SITES
+
 Step = dict[str, Any]
 Scene = tuple[str, list[Step]]
+
+# The ports of the nodes that a scene can start. Its requests go to n1.
+NODES = {f"n{number}": ports for number, ports in enumerate(PORTS_OF_SITES.values(), 1)}
+# Lists the members of such a scene, once no promotion is pending.
+MEMBERS: Step = {"members": True, "label": "the members"}
 
 
 def request(line: str, body: Any = None, headers: Any = None, **options: Any) -> Step:
@@ -28,8 +35,23 @@ def request(line: str, body: Any = None, headers: Any = None, **options: Any) ->
 
 
 def command(line: str, **options: Any) -> Step:
-    """Describes a call of raftctl. Its output counts with --json, or with `prints`. It can read its `files`."""
+    """Describes a call of raftctl.
+
+    Options:
+        prints: its output counts, as it does with --json
+        files: the names and texts of the files that it reads
+        retries: an exit code that means "not yet"; the player repeats the call until it gets another
+    """
     return {"command": shlex.split(line)} | options
+
+
+def start(node: str, options: str = "") -> Step:
+    """Starts a node, and waits until it is ready. A scene that begins with this has a new cluster of its own."""
+    return {"start": node, "options": options.split(), "label": f"start {node}"}
+
+
+def stop(node: str) -> Step:
+    return {"stop": node, "label": f"stop {node}"}
 
 
 def drain(subscription: str) -> Step:

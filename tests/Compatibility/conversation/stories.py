@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-from .steps import Scene, column, drain, put_rows, request, token
+from .steps import Scene, column, command, drain, put_rows, request, token
 from .subjects import COLUMNS, JOBS, KEYS, LEASE, LOCK, PEOPLE, QUEUE, READY_INDEX, ROWS, TABLE, TAKE, WEBHOOK
 
 
@@ -110,6 +110,7 @@ def changes() -> Iterator[Scene]:
             f"all rows of {table} as {form}",
             [KEYS, *PEOPLE, request(f"GET /v1/changes?table={table}&from=0&wait=1m&format={form}")],
         )
+    yield "a feed of an absent table", [request("GET /v1/changes?table=none&wait=1ms", only=[])]
     filters: list[dict[str, Any]] = [{}, {"on": ["insert", "delete"]}, {"where": ["n:ge:3"]}, {"changed": ["n"]}]
     for members in filters:
         yield (
@@ -183,6 +184,16 @@ def rows() -> Iterator[Scene]:
             request(f"GET {ROWS}?index=i"),
         ],
     )
+    yield (
+        "a failed index",
+        [
+            *PEOPLE,
+            request(f"PUT {TABLE}/indexes/i", {"columns": ["n"], "unique": True}, only=["unique"]),
+            request(f"GET {TABLE}/indexes/i", until={"state": "failed"}, only=["state"]),
+            command("index duplicates t i --json"),
+            request(f"GET {ROWS}?index=i"),
+        ],
+    )
     times = ["2001-03-01T10:00:00+01:00", "2001-03-01t09:30:00.1234567z", "2001-03-01 10:00:00Z", "2001-03-01", 7]
     yield (
         "times",
@@ -192,6 +203,7 @@ def rows() -> Iterator[Scene]:
             request(f"PUT {ROWS}/now", {}),
             request(f"GET {ROWS}"),
             request(f"GET {ROWS}?where=at:lt:2001-03-01T09:10:00Z"),
+            request(f"GET {ROWS}?where=at:lt:2001-03-02"),
         ],
     )
     for number in ("1.10", "1e3", "-0", "1e-30", "9" * 40, "1e400"):
@@ -246,3 +258,16 @@ def shared_tables() -> Iterator[Scene]:
                 request(f"PUT {TABLE}?force=true", {"columns": COLUMNS, "sites": []}),
             ],
         )
+    yield (
+        "a forced failover",
+        [
+            *link,
+            request(f"PUT {TABLE}", {"sites": ["eu", "us"], "conflicts": "home", "home": {"": "us"}}),
+            request("POST /v1/sites/eu/failover", only=[]),
+            command("site failover us --force --yes"),
+            request("GET /v1/sites", only=["failovers"]),
+            request(f"PUT {ROWS}/a", {}),
+            read,
+            request(f"PUT {TABLE}?force=true", {"sites": []}),
+        ],
+    )

@@ -108,6 +108,7 @@ SUBJECTS = [
             request(f"PUT {TABLE}", {"columns": COLUMNS}),
             request(f"PUT {TABLE}/columns/paid", {"type": "boolean", "default": False}),
             request(f"DELETE {TABLE}/columns/note"),
+            request(f"POST {TABLE}/ensure", {"columns": [column("paid", "boolean", default=False)]}),
         ],
     ),
     Subject(
@@ -224,6 +225,7 @@ SUBJECTS = [
                 request(f"GET {path}", only=[])
                 for path in (
                     "/v1/cluster/nodes",
+                    "/v1/cluster/top",
                     "/v1/members",
                     "/v1/node",
                     "/v1/node/log",
@@ -240,6 +242,8 @@ SUBJECTS = [
             request("DELETE /v1/members/n9"),
             request("DELETE /v1/sites/us"),
             request("POST /v1/sites/us/compare"),
+            request("POST /v1/sites/us/failover"),
+            request("POST /v1/sites/us/failback"),
             request("DELETE /v1/devices/" + "0" * 64),
         ],
     ),

@@ -1,0 +1,57 @@
+"""Takes a release's files from the repository's history, and runs its xUnit tests."""
+
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any, NoReturn
+from xml.etree import ElementTree
+
+from cluster import COMMITS, ROOT
+
+# The outcome of each case of each test: PASS, SKIP or the message of a failure.
+Results = dict[str, list[str]]
+PASS, SKIP = "Pass", "Skip"
+
+
+def unavailable(reason: str) -> NoReturn:
+    """Exits with the code by which CI skips a step."""
+    print(reason)
+    sys.exit(3)
+
+
+def extract(release: str, directory: Path, *paths: str) -> None:
+    commit = COMMITS[release]
+    if subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True).returncode:
+        unavailable(f"The history lacks {commit}: run 'git fetch --unshallow'.")
+    archive = subprocess.check_output(["git", "archive", commit, *paths], cwd=ROOT)
+    directory.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+
+
+def each(option: str, values: Iterable[str]) -> list[str]:
+    return [word for value in values for word in (option, value)]
+
+
+def run_xunit(command: list[Any], directory: Path, environment: dict[str, str]) -> Results:
+    with tempfile.TemporaryDirectory(prefix="raftcluster-xunit-") as scratch:
+        report = Path(scratch) / "report.xml"
+        done = subprocess.run(
+            [*command, "-result-xml", report], env=os.environ | environment, cwd=directory, stdout=subprocess.PIPE
+        )
+        if not report.exists():
+            sys.exit(f"{command[0]} exited without a report: {done.stdout[-2000:].decode(errors='replace')}")
+        results: Results = {}
+        for test in ElementTree.parse(report).iter("test"):
+            outcome = test.findtext("failure/message") or test.attrib["result"]
+            results.setdefault(f"{test.get('type')}.{test.get('method')}", []).append(outcome)
+        # A fixture that fails during its cleanup, as after a node's internal error, belongs to no test.
+        if done.returncode and not failures(results):
+            sys.exit(f"{command[0]} failed outside its tests: {done.stdout[-2000:].decode(errors='replace')}")
+        return results
+
+
+def failures(results: Results) -> dict[str, str]:
+    return {name: outcome for name, found in results.items() for outcome in found if outcome not in (PASS, SKIP)}
