@@ -172,6 +172,7 @@ internal sealed record Failure(
         {
             { Code: "rate-limited" } => "The caller has reached its limit. Try again later or with a longer --timeout; "
                 + "'raftctl token set' changes a token's limits.",
+            { Code: "backup-failed" } => "'raftctl doctor' checks the disks and replicas that a backup needs.",
             { Code: "index-not-ready" } => "'raftctl index list' shows how far its build is.",
             { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
             { Code: "not-caught-up", Detail: { } detail }

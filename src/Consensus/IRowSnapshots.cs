@@ -14,6 +14,9 @@ public interface IRowSnapshots
     /// <exception cref="StateMachine.Storage.StorageException">It can't be made.</exception>
     ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token);
 
+    /// <summary>Puts a long-lived read view under the same limit on disk space as a copy.</summary>
+    ViewHold HoldView();
+
     /// <summary>
     /// The limit in bytes per second that all senders of snapshots and backups on this node share; null for none.
     /// </summary>

@@ -137,24 +137,33 @@ public sealed class BackupTests : ClusterTests
         Assert.Equal(201, (await leader.Client.PutAsync("b", "2")).Status);
         await TestCluster.KillAsync([Cluster.Nodes[0], Cluster.Nodes[1]]);
         leader.Start();
-        await Eventually.HoldsAsync(
-            "a backup without that write is refused",
-            async () =>
-            {
-                var run = await Raftctl(
-                    "backup",
-                    "save",
-                    $"{file}2",
-                    "--node",
-                    leader.Id,
-                    "--local",
-                    "--timeout",
-                    "3s"
-                );
-                Assert.NotEqual(0, run.ExitCode);
-                return run.Error.Contains("raftctl recover", StringComparison.Ordinal);
-            }
-        );
+        await IsRefusedAsync();
+
+        // A clean restart applies nothing either. The marker of the commit is not synced, so a crash can lose it.
+        await leader.StopAsync();
+        File.Delete(Path.Combine(leader.Settings.Data, "log.committed"));
+        leader.Start();
+        await IsRefusedAsync();
+
+        Task IsRefusedAsync() =>
+            Eventually.HoldsAsync(
+                "a backup without that write is refused",
+                async () =>
+                {
+                    var run = await Raftctl(
+                        "backup",
+                        "save",
+                        $"{file}2",
+                        "--node",
+                        leader.Id,
+                        "--local",
+                        "--timeout",
+                        "3s"
+                    );
+                    Assert.NotEqual(0, run.ExitCode);
+                    return run.Error.Contains("raftctl recover", StringComparison.Ordinal);
+                }
+            );
     }
 
     private static async Task RefusesWhatIsOfTheOldHistoryAsync(NodeProcess node, string session)

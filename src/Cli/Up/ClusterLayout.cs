@@ -68,10 +68,12 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             throw new UpRejectedException($"--data '{PathText.Escape(options.Folder)}' {mistake}.");
         }
 
-        // A new cluster needs an empty folder. The lock file of 'raftctl up' itself does not count.
+        // A new cluster needs an empty folder. Our own lock file and a new disk's lost+found do not count.
         if (
             Directory.Exists(folder)
-            && Directory.EnumerateFileSystemEntries(folder).Any(entry => Path.GetFileName(entry) != FolderLock.FileName)
+            && Directory
+                .EnumerateFileSystemEntries(folder)
+                .Any(entry => Path.GetFileName(entry) is not (FolderLock.FileName or "lost+found"))
         )
         {
             throw new UpRejectedException(

@@ -133,6 +133,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public void Fail(StorageException failed) =>
         _parts.StopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 
+    public ViewHold HoldView() => _parts.Snapshots.HoldView();
+
     public TokenBucket? CopyRate => _parts.SnapshotRate;
 
     /// <summary>

@@ -28,6 +28,7 @@ internal sealed class SnapshotCache(
     private readonly AsyncLock _making = new();
     private readonly Lock _gate = new();
     private readonly List<CachedSnapshot> _copies = [];
+    private readonly List<ViewHold> _views = [];
     private Task _verifying = Task.CompletedTask;
     private bool _disposed;
 
@@ -41,13 +42,34 @@ internal sealed class SnapshotCache(
             .Sum(file => file.Length)
         ?? 0;
 
-    /// <summary>Ends all uses of the copies that hold too many bytes, and removes them.</summary>
+    /// <inheritdoc cref="IRowSnapshots.HoldView"/>
+    public ViewHold HoldView()
+    {
+        var view = new ViewHold(time);
+        lock (_gate)
+        {
+            _views.Add(view);
+        }
+
+        return view;
+    }
+
+    /// <summary>Ends all uses of the copies and views that hold too many bytes, and removes those copies.</summary>
     public void RevokeUnless(Func<long, bool> mayHold)
     {
         CachedSnapshot[] copies;
+        ViewHold[] views;
         lock (_gate)
         {
+            _views.RemoveAll(view => view.HasEnded);
             copies = [.. _copies];
+            views = [.. _views];
+        }
+
+        if (views.Length > 0 && Directory.Exists(folders.Current))
+        {
+            var storeBytes = RowBytes();
+            Array.ForEach(views, view => view.RevokeUnless(mayHold, storeBytes));
         }
 
         foreach (
@@ -76,6 +98,7 @@ internal sealed class SnapshotCache(
         }
 
         var copy = await OwnThread.RunAsync(Make);
+        copy.IsResumable = atLeast is not null;
         _verifying = BackgroundTasks.WatchAsync(
             "snapshot check",
             OnFailure.Log,
@@ -95,7 +118,9 @@ internal sealed class SnapshotCache(
         {
             if (--copy.Users == 0 && !_disposed)
             {
-                copy.Expiry = time.CreateTimer(_ => Expire(copy), null, _linger, Timeout.InfiniteTimeSpan);
+                // Without hard links, each copy takes as much space as the store.
+                var delay = copy.IsResumable ? _linger : TimeSpan.Zero;
+                copy.Expiry = time.CreateTimer(_ => Expire(copy), null, delay, Timeout.InfiniteTimeSpan);
             }
         }
     }
@@ -133,6 +158,7 @@ internal sealed class SnapshotCache(
             if (copy is not null)
             {
                 copy.Users++;
+                copy.IsResumable = true;
                 copy.Expiry?.Dispose();
                 copy.Expiry = null;
             }
@@ -210,6 +236,9 @@ internal sealed class CachedSnapshot(string folder, SnapshotManifest manifest, l
 
     /// <summary>Cancelled when the node needs the copy's space.</summary>
     public CancellationTokenSource Revocation { get; } = new();
+
+    /// <summary>Whether a member was sent it, and may come back for the rest. A backup never does.</summary>
+    public bool IsResumable { get; set; }
 
     /// <summary>The number of current users. Guarded by the cache's lock.</summary>
     public int Users { get; set; }

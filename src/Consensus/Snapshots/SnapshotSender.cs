@@ -109,9 +109,10 @@ internal sealed partial class SnapshotSender(
 
         // The copy must reach the entry before the log's first one, so that the log can continue from it.
         var transfer = _transfer = new Transfer(term) { Index = log.FirstIndex - 1 };
+        CachedSnapshot? copy = null;
         try
         {
-            var copy = await cache.AcquireAsync(transfer.Index, Copy, _disposing.Token);
+            copy = await cache.AcquireAsync(transfer.Index, Copy, _disposing.Token);
             (Copy, transfer.Index) = (copy, copy.Manifest.Position.Index);
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(
                 _disposing.Token,
@@ -147,10 +148,10 @@ internal sealed partial class SnapshotSender(
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, broken.Message);
         }
-        catch (StorageException full) when (full.Fault == StorageFault.DiskFull)
+        catch (StorageException failed) when (copy is null && failed.Fault != StorageFault.Corrupt)
         {
-            // This node has no space for a copy. Its rows are intact, so it only tries again later.
-            GiveUp(_maxPause, full.Message);
+            // Only the checkpoint has failed, as for lack of space. A failed store shows at its next write.
+            GiveUp(_maxPause, failed.Message);
         }
         catch (StorageException failed)
         {

@@ -245,6 +245,7 @@ internal sealed partial class NodeHost(
 
             await StopAsync(api, consensus, leaving: joinsAgain ? null : replica);
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
+            folder.WasLeftOpen = folder.WasLeftOpen && storage.LacksEarlierWrites();
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
         catch (Exception bindError) when (IsBindError(bindError))

@@ -62,7 +62,6 @@ public sealed class HistoryReplay : IDisposable
         BinaryPrimitives.WriteInt64LittleEndian(note, revision);
         _instance.Changes.WriteNote(Notes.SkippedTo, note);
         Complete();
-        Flush();
     }
 
     /// <summary>Begins a transaction.</summary>

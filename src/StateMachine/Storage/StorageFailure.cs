@@ -43,6 +43,7 @@ internal static class StorageFailure
         if (
             message.Contains("No space left", StringComparison.OrdinalIgnoreCase)
             || message.Contains("NoSpace", StringComparison.OrdinalIgnoreCase)
+            || message.Contains("quota exceeded", StringComparison.OrdinalIgnoreCase)
         )
         {
             return StorageFault.DiskFull;

@@ -33,18 +33,26 @@ internal static class StoreCheckpoint
 
         try
         {
-            database.CopyTo(folder);
+            var applied = StoreFormat.ReadPosition(database);
+            LinkOrCopy(database, folder);
             RemoveEmptyLogs(folder);
-            return PositionOf(folder);
+
+            // RocksDB takes a corrupt manifest record for a torn write, and opens an older state without an error.
+            var position = PositionOf(folder);
+            return position.Index >= applied.Index && position.Revision >= applied.Revision
+                ? position
+                : throw new StorageException(
+                    folder,
+                    StorageFault.Corrupt,
+                    $"its MANIFEST is corrupt: it ends at entry {position.Index}, but entry {applied.Index} was flushed"
+                );
         }
         catch (Exception failure) when (failure is StorageException or IOException or UnauthorizedAccessException)
         {
             // RocksDB builds the copy under the name with ".tmp", and renames it at the end.
             var cleanupError = TryRemove(folder) ?? TryRemove(folder + ".tmp");
-            var (fault, reason) = failure is StorageException known
-                ? (known.Fault, known.Reason)
-                : (StorageFault.Disk, failure.Message);
-            throw CheckpointFailure(database, folder, fault, reason + cleanupError, failure);
+            var known = failure as StorageException ?? StorageFailure.FromFile(folder, failure);
+            throw CheckpointFailure(database, folder, known.Fault, known.Reason + cleanupError, failure);
         }
     }
 
@@ -91,6 +99,35 @@ internal static class StoreCheckpoint
             database.Leave();
             throw;
         }
+    }
+
+    private static void LinkOrCopy(Database database, string folder)
+    {
+        // Where links are "not supported", RocksDB copies the files itself, even if that fills the disk.
+        if (StoreCopy.Fits(database) || HasHardLinks(database, folder))
+        {
+            try
+            {
+                database.CopyTo(folder);
+                return;
+            }
+            catch (StorageException failed)
+                when (failed.Fault == StorageFault.Disk && !Path.Exists(folder) && !database.IsStopped())
+            {
+                // RocksDB gives up on any other error of a link, such as EPERM on exFAT.
+                _ = TryRemove(folder + ".tmp");
+            }
+        }
+
+        StoreCopy.Write(database, folder);
+    }
+
+    private static bool HasHardLinks(Database database, string folder)
+    {
+        Directory.CreateDirectory(folder);
+        var isLinked = HardLink.TryCreate(Path.Combine(database.Folder, "CURRENT"), Path.Combine(folder, "CURRENT"));
+        Directory.Delete(folder, recursive: true);
+        return isLinked || OperatingSystem.IsWindows();
     }
 
     private static T Inspect<T>(string folder, Func<Database, T> read)

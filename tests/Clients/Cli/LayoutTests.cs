@@ -13,6 +13,8 @@ public sealed class LayoutTests : IDisposable
     [Fact]
     public void A_new_folder_gets_as_many_nodes_as_were_asked_for_and_keeps_them()
     {
+        // The root of a new disk counts as empty.
+        Directory.CreateDirectory(Path.Combine(_folder, "lost+found"));
         var first = ClusterLayout.Open(new LayoutOptions(_folder, Nodes: 5, HttpPort: 18_001, PeerPort: 17_001));
         first.Save();
         var again = ClusterLayout.Open(new LayoutOptions(_folder, null, null, null));

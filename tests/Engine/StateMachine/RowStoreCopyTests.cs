@@ -147,8 +147,8 @@ public sealed class RowStoreCopyTests : IDisposable
         store.Flush();
         // A file that is open but has no name any more can't be linked.
         File.Delete(Directory.GetFiles(_folder.Sub("store"), "*.sst").Order().Last());
-        Refused(store, Copy, "No such file");
-        Refused(store, _folder.Sub(new string('x', 255)), "File name too long");
+        Assert.Equal(StorageFault.Corrupt, Assert.Throws<StorageException>(() => store.Checkpoint(Copy)).Fault);
+        Refused(store, _folder.Sub(new string('x', 256)), "too long");
         Assert.Equal(["store"], Directory.GetFileSystemEntries(_folder.Path).Select(Path.GetFileName));
         store.Do(Put("a", "2"));
         store.Flush();
@@ -160,9 +160,9 @@ public sealed class RowStoreCopyTests : IDisposable
     {
         var store = Open("store");
         store.Do(Put("a"));
-        Directory.Move(_folder.Sub("store"), _folder.Sub("elsewhere"));
+        Directory.Delete(_folder.Sub("store"), recursive: true);
         Assert.Throws<StorageException>(() => store.Checkpoint(Copy));
-        Assert.Equal(["elsewhere"], Directory.GetFileSystemEntries(_folder.Path).Select(Path.GetFileName));
+        Assert.Empty(Directory.GetFileSystemEntries(_folder.Path));
         Assert.Contains(
             "failed before",
             Assert.Throws<StorageException>(() => store.Do(Put("b"))).Message,
@@ -170,6 +170,44 @@ public sealed class RowStoreCopyTests : IDisposable
         );
         Assert.Throws<StorageException>(() => store.Checkpoint(Copy));
         store.Dispose();
+    }
+
+    [Fact]
+    public void Files_are_copied_when_RocksDB_can_not_link_them()
+    {
+        using var store = Open("store");
+        var value = new Random(1).GetHexString(300_000);
+        store.Do(Put("a", value));
+        store.Do(Put("unflushed"));
+
+        // RocksDB links the files into a directory of this name.
+        File.WriteAllText(Copy + ".tmp", "");
+        Assert.Equal(store.Applied, store.Checkpoint(Copy));
+
+        Assert.Equal(store.Applied, RowStore.Verify(Copy));
+        using var copy = Open("copy");
+        Assert.Equal(value, copy.Value("a"));
+    }
+
+    [Fact]
+    public void Checkpoint_that_stands_before_the_applied_entry_is_corruption()
+    {
+        using var store = Open("store");
+        store.Do(Put("a"));
+        store.Flush();
+        var path = Directory.GetFiles(_folder.Sub("store"), "MANIFEST-*").Single();
+        using var manifest = File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
+        var nextRecord = RandomAccess.GetLength(manifest);
+        store.Do(Put("b"));
+        store.Flush();
+
+        // The high byte of the record's length.
+        RandomAccess.Write(manifest, [0x40], nextRecord + 5);
+
+        var failure = Assert.Throws<StorageException>(() => store.Checkpoint(Copy));
+        Assert.Equal(StorageFault.Corrupt, failure.Fault);
+        Assert.Contains("ends at entry 1, but entry 2 was flushed", failure.Message, StringComparison.Ordinal);
+        Assert.False(Path.Exists(Copy));
     }
 
     private static void Refused(RowStore store, string folder, string because)

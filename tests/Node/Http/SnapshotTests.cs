@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.StateMachine.Storage;
@@ -114,10 +115,34 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public async Task A_full_disk_is_told_and_the_node_goes_on()
+    public async Task Increment_that_stalls_ends_when_its_space_is_needed()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Copies.Failure = new StorageException("rows", StorageFault.DiskFull, "no room");
+        await node.PutAsync("a", "1");
+        var time = new FakeTimeProvider();
+        var hold = node.Copies.Hold = new(time);
+        using var backup = node.Backups.PrepareIncrement(0, null, out _)!;
+        await backup.WriteAsync(Stream.Null, TestContext.Current.CancellationToken);
+
+        CheckAMinuteLater();
+        Assert.False(backup.Revoked.IsCancellationRequested);
+        CheckAMinuteLater();
+        await Assert.ThrowsAsync<IOException>(() =>
+            backup.WriteAsync(Stream.Null, TestContext.Current.CancellationToken)
+        );
+
+        void CheckAMinuteLater()
+        {
+            time.Advance(TimeSpan.FromMinutes(1));
+            hold.RevokeUnless(held => held < 100, storeBytes: 1000);
+        }
+    }
+
+    [Theory, InlineData(StorageFault.DiskFull), InlineData(StorageFault.Disk), InlineData(StorageFault.OpenFiles)]
+    public async Task Failed_checkpoint_fails_only_the_backup(StorageFault fault)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Copies.Failure = new StorageException("rows", fault, "no checkpoint");
         var refused = await node.GetAsync("/v1/snapshot");
         Assert.Equal((503, "backup-failed"), (refused.Status, refused.Code));
         node.Copies.Failure = null;

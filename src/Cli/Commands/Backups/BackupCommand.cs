@@ -228,7 +228,7 @@ internal static class BackupCommand
         {
             var totalBytes = Math.Max(1, files.Sum(static file => new FileInfo(file).Length));
             var written = new DirectoryInfo(folder)
-                .EnumerateFiles("*", SearchOption.AllDirectories)
+                .EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true, IgnoreInaccessible = true })
                 .Sum(static file => file.Length);
             return $"restoring: {Math.Min(99, written * 100 / totalBytes)} %, {Bytes.Format(written)} written";
         }

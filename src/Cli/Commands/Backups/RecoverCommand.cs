@@ -23,7 +23,8 @@ internal static class RecoverCommand
         var skip = new Option<string[]>("--skip-entry")
         {
             Description =
-                "Leaves out a log entry that no node can apply, and keeps all others. Commas separate several.",
+                "Leaves out a log entry that no node can apply, and keeps all others. Commas separate several. "
+                + "INDEX:COUNT states how many revisions it had.",
             HelpName = "index",
         };
         var raise = new RevisionOptions();

@@ -6,6 +6,7 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 /// <summary>The calls of the C library that .NET lacks, or whose errors it swallows.</summary>
 internal static partial class LibC
 {
+    public const int Interrupted = 4;
     public const int InvalidArgument = 22;
 
     /// <summary>EOPNOTSUPP: the file system can't reserve space.</summary>

@@ -79,6 +79,11 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         if (OperatingSystem.IsLinux())
         {
             var error = LibC.PosixFAllocate(handle, offset: 0, length);
+            while (error == LibC.Interrupted)
+            {
+                error = LibC.PosixFAllocate(handle, offset: 0, length);
+            }
+
             if (error == 0)
             {
                 return;

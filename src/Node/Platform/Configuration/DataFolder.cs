@@ -32,8 +32,11 @@ public sealed class DataFolder : IDisposable
     /// <summary>The folder, as a full path.</summary>
     public string Path { get; }
 
-    /// <summary>Whether the last node in it has ended without a clean stop.</summary>
-    internal bool WasLeftOpen { get; }
+    /// <summary>
+    /// Whether a node has crashed in it, and its log may not have been applied since. Until this is cleared, the pid
+    /// file stays as the mark of that crash.
+    /// </summary>
+    internal bool WasLeftOpen { get; set; }
 
     /// <summary>Whether no node has claimed it yet.</summary>
     public bool IsNew => _identity is null;
@@ -174,7 +177,10 @@ public sealed class DataFolder : IDisposable
         // Release the lock last, because another process may then write its own pid.
         try
         {
-            File.Delete(System.IO.Path.Combine(Path, PidFileName));
+            if (!WasLeftOpen)
+            {
+                File.Delete(System.IO.Path.Combine(Path, PidFileName));
+            }
         }
         catch (Exception left) when (left is IOException or UnauthorizedAccessException)
         {

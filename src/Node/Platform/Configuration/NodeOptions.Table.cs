@@ -23,9 +23,6 @@ public sealed partial record NodeOptions
 {
     private const string BackupTargets = "backup-folder backup-url";
     private const string Bucket = "backup-url";
-
-    internal const string DefaultHttp = "127.0.0.1:8001";
-    internal const string DefaultPeer = "127.0.0.1:7001";
     private const string MaxInt32Milliseconds = "2147483647ms";
 
     [CustomOption("node", "ID", "this node's id: 1 to 64 letters, digits, '-', '_' or '.'")]
@@ -440,6 +437,9 @@ public sealed partial record NodeOptions
 
     [NumberOption("backup-increments", 0, 10_000, "how many increments follow each full one", Requires = BackupTargets)]
     public int BackupIncrements { get; init; }
+
+    [SwitchOption("backup-partial", "while a table lacks replicas, save the other tables", Requires = BackupTargets)]
+    public bool BackupPartial { get; init; }
 
     [TimeOption(
         "archive-every",

@@ -29,6 +29,9 @@ public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, b
 /// </summary>
 public sealed partial record NodeOptions
 {
+    internal const string DefaultHttp = "127.0.0.1:8001";
+    internal const string DefaultPeer = "127.0.0.1:7001";
+
     public IPEndPoint HttpEndPoint => Addresses.ListenEndPoint(Http.Host, Http.Port, Listen);
 
     public IPEndPoint PeerEndPoint => Addresses.ListenEndPoint(Peer.Host, Peer.Port, Listen);

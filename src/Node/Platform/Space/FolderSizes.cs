@@ -10,7 +10,7 @@ internal static class FolderSizes
 
     private const string BackupsName = "backups";
 
-    /// <summary>Measures the folder. Files that disappear meanwhile count as zero.</summary>
+    /// <summary>Measures the folder. What is unreadable or disappears meanwhile counts as zero.</summary>
     /// <param name="rows">The name of the folder within it that holds the rows.</param>
     public static DiskUsage Of(string data, string rows)
     {
@@ -79,7 +79,7 @@ internal static class FolderSizes
     private static long TotalSize(string folder) =>
         Files(folder).Sum(file => file.Bytes) + Folders(folder).Sum(name => TotalSize(Path.Combine(folder, name)));
 
-    /// <summary>The names of a folder's subfolders, without symbolic links; none if it has been removed.</summary>
+    /// <summary>The names of a folder's subfolders, without symbolic links; none if it can't be read.</summary>
     private static List<string> Folders(string folder)
     {
         try
@@ -92,7 +92,7 @@ internal static class FolderSizes
                     .Select(inner => inner.Name),
             ];
         }
-        catch (DirectoryNotFoundException)
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
         {
             return [];
         }
@@ -115,9 +115,9 @@ internal static class FolderSizes
                 }
             }
         }
-        catch (DirectoryNotFoundException)
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException)
         {
-            // The folder was removed: a snapshot was sent, or the rows were replaced.
+            // The directory was removed meanwhile, or belongs to another user, as lost+found does.
         }
 
         return files;

@@ -150,12 +150,23 @@ internal sealed class ArchiveReading(
         return new BackupChain(plan.ConvertAll(InputOf), target);
 
         List<ArchivedFile> PlanWith(ArchivedHistory candidates) =>
-            candidates.PlanForKeys(
-                end,
-                // A restore can start only from a full backup that has nothing after the target.
-                mayStartFrom: full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
-                hasKey: HasKeyFor
-            );
+            candidates.PlanForKeys(end, isInTime: IsInTime, hasKey: HasKeyFor);
+    }
+
+    /// <summary>
+    /// A restore can start only from a full backup that has no entry after the target's time. It can stop within an
+    /// incremental backup, but takes its leaderless rows only if all were read by then.
+    /// </summary>
+    private bool IsInTime(ArchivedFile file)
+    {
+        if (target.Time is not { } time)
+        {
+            return true;
+        }
+
+        var input = InputOf(file);
+        var header = input.ReadHeader();
+        return file.IsFull ? !target.Excludes(header) : (input.ReadLeaderlessTime(header) ?? time) <= time;
     }
 
     /// <summary>The way to read a file, wrapped so that opening it is recorded for <see cref="FileAtFault"/>.</summary>

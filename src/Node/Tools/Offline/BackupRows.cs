@@ -47,7 +47,10 @@ internal static class BackupRows
         );
         var ends = new ArrayBufferWriter<byte>();
         // An older backup does not list its tables, so those that had rows are used.
-        foreach (var table in header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless)
+        var saved = header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless;
+
+        // The tables that a partial backup lacks must stop waiting too.
+        foreach (var table in header.Missing.IsDefault ? saved : saved.Concat(header.Missing.Select(one => one.Id)))
         {
             ReplicaDump.Write(ends, new StoredReplicaRow(StorageKeys.Of(table, []), []));
         }

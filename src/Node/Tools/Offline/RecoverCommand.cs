@@ -26,6 +26,7 @@ internal static class RecoverCommand
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
         Where that folder is damaged, entries and rows come from the others, and from what a rebuild has set aside.
         --skip-entry leaves out a log entry that no node can apply, and keeps all others. The nodes' last line names it.
+        Its revisions stay, without changes. N:COUNT states how many it had, if the estimate is wrong.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
@@ -79,17 +80,27 @@ internal static class RecoverCommand
     }
 
     /// <returns>A usage error, or null.</returns>
-    private static string? ReadSkips(OfflineArguments arguments, out HashSet<long> skips)
+    private static string? ReadSkips(OfflineArguments arguments, out Dictionary<long, long?> skips)
     {
         skips = [];
         foreach (var word in arguments[Skip]?.Split(',', StringSplitOptions.TrimEntries) ?? [])
         {
-            if (!long.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out var index) || index == 0)
+            var parts = word.Split(':', 2);
+            if (!long.TryParse(parts[0], NumberStyles.None, CultureInfo.InvariantCulture, out var index) || index == 0)
             {
                 return $"{Skip}: '{word}' is not the index of a log entry";
             }
 
-            skips.Add(index);
+            skips[index] = null;
+            if (parts is [_, var count])
+            {
+                if (!ushort.TryParse(count, NumberStyles.None, CultureInfo.InvariantCulture, out var revisions))
+                {
+                    return $"{Skip}: '{count}' is not a number of revisions from 0 to {ushort.MaxValue}";
+                }
+
+                skips[index] = revisions;
+            }
         }
 
         return null;
@@ -98,13 +109,15 @@ internal static class RecoverCommand
     private static int Run(
         string[] folders,
         bool? raises,
-        HashSet<long> skips,
+        Dictionary<long, long?> skips,
         OfflineArguments arguments,
         TextWriter output,
         TextWriter error
     )
     {
-        using var recovery = new Recovery([.. folders.Select(folder => SurvivingFolder.Read(folder, skips))])
+        using var recovery = new Recovery([
+            .. folders.Select(folder => SurvivingFolder.Read(folder, skips.Keys.ToHashSet())),
+        ])
         {
             RaisesRevision = raises,
             Skips = skips,
@@ -141,12 +154,9 @@ internal static class RecoverCommand
             );
         }
 
-        foreach (var entry in recovery.Trial!.Skipped.Where(entry => entry.WasApplied))
+        foreach (var warning in WarningsOf(recovery.Trial!))
         {
-            error.WriteLine(
-                $"raftcluster-node: WARNING: a node has applied entry {entry.Index}, so it may have been acknowledged. "
-                    + "Without it, later writes may get other revisions and outcomes"
-            );
+            error.WriteLine($"raftcluster-node: WARNING: {warning}");
         }
 
         if (!acceptsDataLoss)
@@ -174,6 +184,31 @@ internal static class RecoverCommand
         }
 
         return ExitCode.Ok;
+    }
+
+    private static IEnumerable<string> WarningsOf(RecoveryTrial trial)
+    {
+        foreach (var entry in trial.Skipped)
+        {
+            if (entry.WasApplied)
+            {
+                yield return $"a node has applied entry {entry.Index}, so it may have been acknowledged";
+            }
+
+            if (entry.LaterFailures > 0)
+            {
+                yield return $"without entry {entry.Index}, {entry.LaterFailures} later transactions fail. "
+                    + "Their writes are lost, unless they also failed originally"
+                    + (
+                        entry.IsEstimated ? $". To try another number of revisions, use {Skip} {entry.Index}:COUNT" : ""
+                    );
+            }
+        }
+
+        foreach (var table in trial.EmptiedTables)
+        {
+            yield return $"the leaderless table {table} was created after a skipped entry, and will be empty";
+        }
     }
 
     /// <summary>Prints the result of a recovery, and what the operator must do next.</summary>

@@ -56,7 +56,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// <summary>That site; null before the recovery, and if the cluster had no links.</summary>
     public RestoredSite? Site { get; private set; }
 
-    public required IReadOnlySet<long> Skips { get; init; }
+    /// <summary>The entries to leave out, each with its number of revisions if the operator has stated it.</summary>
+    public required IReadOnlyDictionary<long, long?> Skips { get; init; }
 
     /// <summary>The result of <see cref="Rehearse"/>; null unless that has succeeded.</summary>
     public RecoveryTrial? Trial { get; private set; }
@@ -97,8 +98,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             _trial?.Dispose();
             _trial = new RecoveryTrial(
                 [chosen, .. others],
-                Skips.Where(index => !chosen.HasLeftOut(index)).ToHashSet()
-            );
+                Skips.Keys.Where(index => !chosen.HasLeftOut(index)).ToHashSet()
+            )
+            {
+                StatedRevisions = Skips,
+            };
             if (_trial.Run() is { } lack)
             {
                 folders = folders.Replace(chosen, chosen.WithProblem(lack));

@@ -80,6 +80,11 @@ internal static class RecoveryReport
             foreach (var entry in trial.Skipped)
             {
                 output.WriteLine($"LEFT OUT   entry {entry.Index} of term {entry.Term}: {entry.Content}");
+                output.WriteLine(
+                    $"           revisions kept in its place: {entry.Revisions}"
+                        + $"{(entry.IsEstimated ? " (estimated)" : "")}; "
+                        + $"{entry.LaterFailures} later transactions fail"
+                );
             }
 
             output.WriteLine();

@@ -1,7 +1,7 @@
-using System.Runtime.InteropServices;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.StateMachine;
@@ -12,7 +12,18 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>An entry that a recovery leaves out.</summary>
 /// <param name="Content">Its transactions, in a few words.</param>
 /// <param name="WasApplied">Whether some node has applied it, so that it may have been acknowledged.</param>
-internal sealed record SkippedEntry(long Index, long Term, string Content, bool WasApplied);
+/// <param name="Revisions">How many revisions stay in its place, without changes.</param>
+/// <param name="IsEstimated">Whether that number was inferred from the later entries.</param>
+/// <param name="LaterFailures">How many transactions fail after it, up to the next entry that is left out.</param>
+internal sealed record SkippedEntry(
+    long Index,
+    long Term,
+    string Content,
+    bool WasApplied,
+    long Revisions,
+    bool IsEstimated,
+    long LaterFailures
+);
 
 /// <summary>
 /// Builds the rows of the recovered cluster in a scratch folder, before anything is changed: it applies the chosen
@@ -36,6 +47,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     /// <summary>The last revision that is the same as in the old cluster.</summary>
     public long Fork { get; private set; }
+
+    /// <summary>The leaderless tables created after <see cref="Fork"/>, whose replicas are not used.</summary>
+    public List<string> EmptiedTables { get; } = [];
 
     public bool HasEtcdClients { get; private set; }
 
@@ -135,8 +149,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         Copy(store.Folder, copy);
         try
         {
-            using var rows = RowStore.Open(copy);
-            return log.Read(rows.Applied.Index, index).All(entry => TryApply(rows, entry)) ? copy : null;
+            return TryApply(copy, log, index, out _) ? copy : null;
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
         {
@@ -146,45 +159,58 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     private void Finish(SurvivingLog log)
     {
-        using var rows = RowStore.Open(Rows);
-        Fork = rows.Applied.Revision;
-        if (log.Read(rows.Applied.Index, Chosen.Last.Index).All(entry => TryApply(rows, entry)))
+        long[] stops = [.. skips.Order(), Chosen.Last.Index + 1];
+        if (!TryApply(Rows, log, stops[0] - 1, out _))
         {
+            return;
+        }
+
+        Fork = RowStore.PositionOf(Rows).Revision;
+        if (stops.Zip(stops.Skip(1)).All(pair => TrySkip(log, pair.First, last: pair.Second - 1)))
+        {
+            using var rows = RowStore.Open(Rows);
             using var view = rows.Read();
             (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
+            EmptiedTables.AddRange(
+                new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).Select(table => table.Name)
+            );
         }
     }
 
-    private bool TryApply(RowStore rows, LogEntry entry)
+    /// <summary>Applies the log up to an entry, and sets <see cref="Rejection"/> if that is not possible.</summary>
+    private bool TryApply(string folder, SurvivingLog log, long last, out long failures)
     {
-        var (isCommand, isSkipped) = (entry.Kind == LogEntryKind.Command, skips.Contains(entry.Index));
-        if (isSkipped && !isCommand)
-        {
-            Rejection = $"entry {entry.Index} is no write, so leaving it out can't help";
-            return false;
-        }
-
-        if (isSkipped)
-        {
-            var wasApplied = sources.Exists(folder => folder.AppliedIndex >= entry.Index);
-            Skipped.Add(new SkippedEntry(entry.Index, entry.Term, Describe(entry), wasApplied));
-        }
-
-        try
-        {
-            _ = rows.Apply(entry.Index, entry.Term, isCommand && !isSkipped ? entry.Payload : default);
-            Fork = Skipped.Count == 0 ? rows.Applied.Revision : Fork;
-            return true;
-        }
-        catch (Exception broken) when (broken is not StorageException)
-        {
-            Rejection =
-                $"entry {entry.Index} ({Describe(entry)}) can't be applied: {broken.GetType().Name}: "
-                + $"{OneLine.Of(broken)}. To leave it out, use "
-                + $"{RecoverCommand.Skip} {string.Join(',', skips.Append(entry.Index).Order())}";
-            return false;
-        }
+        var error = Apply(folder, log, last, out failures);
+        Rejection = error ?? Rejection;
+        return error is null;
     }
+
+    /// <summary>Applies the log up to an entry, and counts the transactions that fail.</summary>
+    /// <returns>Why an entry can't be applied; null if all were.</returns>
+    private string? Apply(string folder, SurvivingLog log, long last, out long failures)
+    {
+        failures = 0;
+        using var rows = RowStore.Open(folder);
+        foreach (var entry in log.Read(rows.Applied.Index, last))
+        {
+            try
+            {
+                var payload = entry.Kind == LogEntryKind.Command ? entry.Payload : default;
+                failures += rows.Apply(entry.Index, entry.Term, payload).Count(HasFailed);
+            }
+            catch (Exception broken) when (broken is not StorageException)
+            {
+                return $"entry {entry.Index} ({Describe(entry)}) can't be applied: {broken.GetType().Name}: "
+                    + $"{OneLine.Of(broken)}. To leave it out, use "
+                    + $"{RecoverCommand.Skip} {string.Join(',', skips.Append(entry.Index).Order())}";
+            }
+        }
+
+        return null;
+    }
+
+    private static bool HasFailed(Outcome outcome) =>
+        outcome is Outcome.Rejected or Outcome.Failed or Outcome.Fenced or Outcome.Transacted { Succeeded: false };
 
     private static string Describe(LogEntry entry) =>
         entry.Payload.IsEmpty ? "unreadable" : Malformed.FindError(entry) ?? EntryText.Of(entry.Payload.Span);
@@ -196,7 +222,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         {
             // RocksDB never changes a table file, so a hard link is as good as a copy.
             var copy = Path.Combine(to, Path.GetFileName(file));
-            if (Path.GetExtension(file) != ".sst" || OperatingSystem.IsWindows() || Link(file, copy) != 0)
+            if (Path.GetExtension(file) != ".sst" || !HardLink.TryCreate(file, copy))
             {
                 File.Copy(file, copy);
                 using var written = LocalDisk.Instance.Open(copy, DiskOpen.ReadWrite);
@@ -204,7 +230,4 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             }
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Link(string existing, string path);
 }

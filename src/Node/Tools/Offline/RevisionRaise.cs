@@ -177,6 +177,7 @@ internal static class RevisionRaise
 
         using var replay = HistoryReplay.Open(folder);
         replay.SkipTo(target);
+        replay.Flush();
         return replay.Position;
     }
 

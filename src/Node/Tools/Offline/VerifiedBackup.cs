@@ -158,9 +158,14 @@ internal static class VerifiedBackup
             _ when header.Since == header.Revision => $"{header.Kind}: no revision behind {header.Since}",
             _ => $"{header.Kind}: revisions {header.Since + 1} to {header.Revision}",
         };
-        output.WriteLine(
-            $"kind       {kind}{(header.HasLeaderlessRows ? "; all rows of the tables without a leader" : "")}"
-        );
+        var leaderless = header switch
+        {
+            { Missing.IsDefault: false } =>
+                $"; PARTIAL, without the rows of {string.Join(", ", header.Missing.Select(table => table.Name))}",
+            { HasLeaderlessRows: true } => "; all rows of the tables without a leader",
+            _ => "",
+        };
+        output.WriteLine($"kind       {kind}{leaderless}");
         output.WriteLine($"of         cluster {header.Cluster}, {header.ClusterId}, epoch {header.Epoch}");
         output.WriteLine(
             string.Create(

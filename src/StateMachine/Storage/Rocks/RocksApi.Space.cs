@@ -20,6 +20,33 @@ internal static unsafe partial class RocksApi
         nint* error
     );
 
+    [LibraryImport(Library)]
+    public static partial void rocksdb_disable_file_deletions(nint database, nint* error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_enable_file_deletions(nint database, nint* error);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_livefiles_storage_info_options_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_livefiles_storage_info_options_destroy(nint options);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_get_livefiles_storage_info(nint database, nint options, nint* error);
+
+    [LibraryImport(Library)]
+    public static partial nuint rocksdb_livefiles_storage_info_count(nint list);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_livefiles_storage_info_relative_filename(nint list, nuint index);
+
+    [LibraryImport(Library)]
+    public static partial ulong rocksdb_livefiles_storage_info_size(nint list, nuint index);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_livefiles_storage_info_destroy(nint list);
+
     /// <summary>Lists the store's files. The next three functions read the list, and the fourth frees it.</summary>
     [LibraryImport(Library)]
     public static partial nint rocksdb_livefiles(nint database);

@@ -225,6 +225,25 @@ public sealed class SnapshotTests
         await Eventually.HoldsAsync("the backup is ended", () => backup.Revoked.IsCancellationRequested);
     }
 
+    [Fact]
+    public async Task View_is_revoked_when_the_store_grows_on_a_full_disk()
+    {
+        var space = new DiskSpace(1L << 40, Free: 0, Reserve: 0, Working: 0, IsLow: false);
+        await using var cluster = await StartAsync(1, options => Often(options) with { DiskSpace = () => space });
+        var leader = await cluster.LeaderAsync(Cancellation);
+        using var hold = leader.HoldView();
+
+        await Eventually.HoldsAsync(
+            "the view is revoked",
+            async () =>
+            {
+                await WriteAsync(leader, 1, 0);
+                cluster.Rows("n1").Flush();
+                return hold.Revoked.IsCancellationRequested;
+            }
+        );
+    }
+
     [Fact, Long]
     public async Task A_transfer_that_broke_off_goes_on_where_it_was()
     {

@@ -95,8 +95,8 @@ public sealed class BackupFormatTests : IDisposable
         var whole = await FullAsync();
         Assert.Equal("b is not a backup: its header is wrong", Fault([.. "something else"u8], full: true));
         Assert.Equal(
-            "b is of format 5; this version reads 1 to 4",
-            Fault([.. whole[..8], 5, 0, 0, 0, .. whole[12..]], full: true)
+            "b is of format 6; this version reads 1 to 5",
+            Fault([.. whole[..8], 6, 0, 0, 0, .. whole[12..]], full: true)
         );
         Assert.Equal(
             $"b is cut short: it ends at byte {whole.Length - 1}, in the checksum of the whole backup",

@@ -182,7 +182,7 @@ public sealed class LeaderlessRowsTests
         copies[2].IsAway = true;
         await copies[1].PutAsync("41", "1", One);
         await copies[2].PutAsync("42", "2", One);
-        await Assert.ThrowsAsync<IOException>(() =>
+        await Assert.ThrowsAnyAsync<IOException>(() =>
             copies[1].Node.StartBackupAsync(isLocal: false, TestContext.Current.CancellationToken)
         );
         copies[2].IsAway = false;

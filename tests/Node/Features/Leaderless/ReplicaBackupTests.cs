@@ -117,6 +117,33 @@ public sealed class ReplicaBackupTests : IDisposable
     }
 
     [Fact]
+    public async Task One_of_two_owners_is_enough_and_none_is_not()
+    {
+        await using var cluster = await TestPlacement.StartAsync(3, 3, n: 2);
+        await Task.WhenAll(Enumerable.Range(0, 40).Select(key => cluster[1].PutAsync($"{key}", "1")));
+
+        cluster[3].IsAway = true;
+        using var file = await cluster[1].BackUpAsync();
+        Assert.Equal(40, ReplicaDump.Read(file.Path).Count());
+
+        cluster[2].IsAway = true;
+        var missing = await Assert.ThrowsAsync<MissingReplicasException>(cluster[1].BackUpAsync);
+        Assert.Equal("carts", Assert.Single(missing.Tables).Name);
+        Assert.Empty(await missing.ReadOthers().ReadAsync(Cancellation).ToListAsync(Cancellation));
+    }
+
+    [Theory, InlineData("\"w\":1"), InlineData("\"sloppy\":true")]
+    public async Task One_of_two_owners_is_too_few_if_writes_need_only_one(string setting)
+    {
+        await using var cluster = await TestPlacement.StartAsync(2, 2, n: 2);
+        var definition = $$"""{"leaderless":{"partitions":8,"n":2,{{setting}} },"key":"given","conflicts":"newest"}""";
+        cluster[1].Define(definition);
+
+        cluster[2].IsAway = true;
+        await Assert.ThrowsAsync<MissingReplicasException>(cluster[1].BackUpAsync);
+    }
+
+    [Fact]
     public async Task A_drop_during_a_backup_fails_it()
     {
         await using var copies = TestCopies.Start(1);

@@ -35,6 +35,24 @@ public sealed class NodeSpaceTests : IAsyncDisposable
         Assert.False(space.Current.IsLow);
     }
 
+    [Fact, System.Runtime.Versioning.SupportedOSPlatform("linux")]
+    public void Unreadable_subdirectory_counts_as_empty()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs setfsuid");
+        const UnixFileMode readable = (UnixFileMode)0b111_101_101;
+        var locked = Directory.CreateDirectory(Path.Combine(_folder.Path, "lost+found"));
+        File.WriteAllBytes(Path.Combine(locked.FullName, "hidden"), new byte[100]);
+        File.WriteAllBytes(Path.Combine(_folder.Path, "seen"), new byte[7]);
+        Assert.Equal(107, FolderSizes.Of(_folder.Path, "store").Other);
+
+        File.SetUnixFileMode(_folder.Path, readable);
+        locked.UnixFileMode = UnixFileMode.None;
+        var usage = Unprivileged.Run(() => FolderSizes.Of(_folder.Path, "store"));
+        locked.UnixFileMode = readable;
+
+        Assert.Equal(7, usage.Other);
+    }
+
     [Fact]
     public async Task Working_room_of_the_store_is_added_to_the_reserve()
     {

@@ -167,6 +167,7 @@ public sealed class RecoveryTests : IDisposable
     [Theory]
     [InlineData("--data is missing")]
     [InlineData("'0' is not the index of a log entry", "--data", "a", "--skip-entry", "7,0")]
+    [InlineData("'-1' is not a number of revisions", "--data", "a", "--skip-entry", "7:-1")]
     [InlineData("--data names a folder twice", "--data", "a,./a")]
     [InlineData("'b' belongs to no option", "--data", "a", "b")]
     [InlineData(

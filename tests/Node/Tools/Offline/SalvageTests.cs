@@ -1,8 +1,10 @@
 using System.Security.Cryptography;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.StateMachine;
 using ExitCode = RaftCluster.Node.ExitCode;
@@ -96,6 +98,53 @@ public sealed class SalvageTests : IDisposable
         Array.ForEach(Folders, data => FlipEntry(data, 180));
         await IsRejectedAsync("entry 180 is in no log");
         await RecoversAllButAsync(180);
+    }
+
+    [Theory]
+    [InlineData(1, true, "2", "1 (estimated); 0 later", "9")]
+    [InlineData(3, true, "2", "3 (estimated); 0 later", "9")]
+    [InlineData(40, false, "2", "40; 0 later", "9")]
+    [InlineData(40, true, "2:40", "40; 0 later", "9")]
+    [InlineData(40, true, "2:0", "WARNING: without entry 2, 6 later transactions fail", "3")]
+    public async Task Skipped_entry_keeps_its_revisions_or_the_loss_is_counted(
+        int puts,
+        bool isCorrupt,
+        string skip,
+        string report,
+        string balance
+    )
+    {
+        var data = Folders[0];
+        await LostCluster.MakeAsync(data, "n1", term: 1, entries: 1);
+        await using (var storage = await NodeStorage.OpenAsync(data, LostCluster.Members, false, SegmentBytes))
+        {
+            storage.Folders.EndRebuild();
+            storage.Log.Append(
+                1,
+                LogEntryKind.Command,
+                Entries.Entry(2, [.. Enumerable.Repeat(Entries.Put("note"), puts)])
+            );
+            for (var index = 3; index <= 9; index++)
+            {
+                var when = index == 3 ? Precondition.None : Precondition.RevisionIn(puts + index - 2);
+                storage.Log.Append(
+                    1,
+                    LogEntryKind.Command,
+                    Entries.Entry(index, Entries.Put("balance", $"{index}", when))
+                );
+                Assert.True(await storage.Log.SyncAsync(index));
+            }
+        }
+
+        new CommitMarker(LocalDisk.Instance, data).Write(index: 9, term: 1);
+        if (isCorrupt)
+        {
+            FlipEntry(data, 2);
+        }
+
+        Assert.Contains(report, (await RunAsync(["--skip-entry", skip])).Said, StringComparison.Ordinal);
+        await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
+        Assert.Equal((balance, null), (recovered.Rows.Value("balance"), recovered.Rows.Value("note")));
     }
 
     [Fact]

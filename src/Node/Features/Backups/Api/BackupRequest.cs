@@ -89,7 +89,12 @@ internal static class BackupRequest
                 await WaitForCheckAsync(backup, deadline.Remaining, request);
             }
         }
-        catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
+        catch (Exception exception)
+            when (exception
+                    is IOException
+                        or UnauthorizedAccessException
+                        or StorageException { Fault: not StorageFault.Corrupt }
+            )
         {
             await request.RejectAsync(new Problem(ProblemCode.BackupFailed, exception.Message) { Retryable = true });
             return;

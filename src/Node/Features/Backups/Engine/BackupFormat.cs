@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Backups;
 /// <summary>
 /// The layout of a backup file:
 /// <code>
-/// backup = "RAFTBKUP", format:u32 (1 to 4), header length:u32, header (JSON), SHA-256 of everything before,
+/// backup = "RAFTBKUP", format:u32 (1 to 5), header length:u32, header (JSON), SHA-256 of everything before,
 ///          part × n, end
 /// part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
 ///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of an increment's changes
@@ -20,6 +20,9 @@ namespace RaftCluster.Node.Features.Backups;
 /// </summary>
 internal static class BackupFormat
 {
+    /// <summary>Format 3 without some tables. Older releases reject it, and so can't take it for complete.</summary>
+    public const int Partial = 5;
+
     /// <summary>
     /// The format of segments: increments that leave out the rows of tables without a leader. It has a number of its
     /// own so that older releases reject it. They would restore those tables as empty.

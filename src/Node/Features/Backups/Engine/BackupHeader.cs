@@ -115,13 +115,18 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ImmutableArray<long> Leaderless { get; init; }
 
+    /// <summary>The leaderless tables whose rows a partial backup lacks; the default for a complete backup.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<MissingTable> Missing { get; init; }
+
     /// <summary>Whether etcd's clients have used the cluster.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool EtcdClients { get; init; }
 
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
-    public bool HasLeaderlessRows => Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces;
+    public bool HasLeaderlessRows =>
+        Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces or BackupFormat.Partial;
 
     /// <summary>
     /// Whether the file may have parts of the kinds <see cref="BackupFormat.CompressedPiece"/> and
@@ -136,6 +141,7 @@ internal sealed record BackupHeader
         this switch
         {
             { IsSegment: true } => BackupFormat.OfSegments,
+            { Missing.IsDefault: false } => BackupFormat.Partial,
             { Leaderless.IsDefault: false } => BackupFormat.WithLeaderlessPieces,
             _ when !Files.IsDefaultOrEmpty && Files[^1].Name == ReplicasFile.Name => BackupFormat.WithLeaderlessFile,
             _ => BackupFormat.Plain,

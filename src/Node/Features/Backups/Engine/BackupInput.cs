@@ -71,15 +71,23 @@ internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStr
     {
         var header = ReadHeader();
         var earliest = Expected?.CreatedAt ?? header.CreatedAt;
-        if (header is { HasLeaderlessRows: true, AllowsNewParts: true })
+        if (ReadLeaderlessTime(header) is { } readAt && readAt > earliest)
         {
-            using var content = AgeReadStream.Open(OpenStream(), Name, Identities);
-            if (BackupFormat.FindLeaderlessTime(content.ReadEnd()) is { } readAt && readAt > earliest)
-            {
-                earliest = readAt;
-            }
+            earliest = readAt;
         }
 
         return new RestoreTarget(Time: earliest).Excludes(header) ? UnixTime.FromMicroseconds(header.Time) : earliest;
+    }
+
+    /// <summary>When its last leaderless row had been read; null if it does not record that.</summary>
+    public DateTimeOffset? ReadLeaderlessTime(BackupHeader header)
+    {
+        if (header is not { HasLeaderlessRows: true, AllowsNewParts: true })
+        {
+            return null;
+        }
+
+        using var content = AgeReadStream.Open(OpenStream(), Name, Identities);
+        return BackupFormat.FindLeaderlessTime(content.ReadEnd());
     }
 }

@@ -140,10 +140,10 @@ internal sealed class BackupReader : IDisposable
         return ReadPiece(minLength: 1);
     }
 
-    /// <summary>Copies a piece with rows of tables without a leader. Only one format has such pieces.</summary>
+    /// <summary>Copies a piece with rows of tables without a leader. Only two formats have such pieces.</summary>
     private void ReadLeaderlessPiece(Func<BackupFile, Stream> open)
     {
-        if (Header.Format != BackupFormat.WithLeaderlessPieces)
+        if (Header.Format is not (BackupFormat.WithLeaderlessPieces or BackupFormat.Partial))
         {
             throw UnexpectedPartError();
         }
@@ -205,10 +205,10 @@ internal sealed class BackupReader : IDisposable
 
         var format = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(BackupFormat.FormatOffset));
         var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(BackupFormat.HeaderLengthOffset));
-        if (format is < BackupFormat.Plain or > BackupFormat.OfSegments)
+        if (format is < BackupFormat.Plain or > BackupFormat.Partial)
         {
             throw new BackupException(
-                $"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.OfSegments}"
+                $"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Partial}"
             );
         }
 

@@ -1,9 +1,16 @@
+using System.Collections.Immutable;
+
 namespace RaftCluster.Node.Features.Backups;
 
 /// <summary>How a backup reads the rows of tables without a leader.</summary>
 /// <param name="IsLocal">Whether fewer replicas than a majority are enough.</param>
 /// <param name="AsFile">Whether to write them as a file, for an older client that knows only backup format 2.</param>
-internal readonly record struct LeaderlessBackupOptions(bool IsLocal = false, bool AsFile = false);
+/// <param name="AllowsPartial">Whether to leave out the tables that have too few replicas, instead of failing.</param>
+internal readonly record struct LeaderlessBackupOptions(
+    bool IsLocal = false,
+    bool AsFile = false,
+    bool AllowsPartial = false
+);
 
 /// <summary>
 /// The part of a backup that has the rows of tables without a leader. They are normally streamed in pieces, and the
@@ -12,12 +19,16 @@ internal readonly record struct LeaderlessBackupOptions(bool IsLocal = false, bo
 /// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
 internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file, TimeProvider time) : IDisposable
 {
+    /// <inheritdoc cref="BackupHeader.Missing"/>
+    public ImmutableArray<MissingTable> Missing { get; init; }
+
     /// <summary>Returns the header with this part added.</summary>
     public BackupHeader AddTo(BackupHeader header) =>
         file is null
             ? header with
             {
                 Leaderless = rows.Tables,
+                Missing = Missing,
             }
             : header with
             {

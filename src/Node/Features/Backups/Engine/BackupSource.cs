@@ -234,12 +234,18 @@ public sealed class BackupSource(
 
         var header = Header(kind, timeOf(view.Position)).At(view.Position, view.OldestRevision) with { Since = since };
         header = leaderlessRows?.AddTo(header) ?? header;
-        return new PreparedBackup(
+        var hold = snapshots.HoldView();
+        var backup = new PreparedBackup(
             header,
             snapshots.CopyRate,
-            new BackupResources(view, leaderlessRows),
+            new BackupResources(view, leaderlessRows, hold),
             (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, leaderlessRows)
-        );
+        )
+        {
+            Revoked = hold.Revoked,
+        };
+        hold.Progress = () => backup.WrittenBytes;
+        return backup;
     }
 
     /// <summary>
@@ -257,7 +263,16 @@ public sealed class BackupSource(
             return null;
         }
 
-        var rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token);
+        IReplicaRows? rows;
+        try
+        {
+            rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token);
+        }
+        catch (MissingReplicasException missing) when (replicaOptions.AllowsPartial)
+        {
+            return new BackupReplicas(missing.ReadOthers(), file: null, time) { Missing = missing.Tables };
+        }
+
         if (rows is null)
         {
             return null;
@@ -268,13 +283,9 @@ public sealed class BackupSource(
     }
 
     /// <summary>What a prepared backup holds until it is disposed.</summary>
-    private sealed class BackupResources(IDisposable rows, BackupReplicas? leaderlessRows) : IDisposable
+    private sealed class BackupResources(params IDisposable?[] parts) : IDisposable
     {
-        public void Dispose()
-        {
-            rows.Dispose();
-            leaderlessRows?.Dispose();
-        }
+        public void Dispose() => Array.ForEach(parts, part => part?.Dispose());
     }
 
     /// <summary>A header whose position is still 0. The caller fills that in with <c>At</c>.</summary>

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Features.Backups.Age;
 using RaftCluster.Node.Features.Backups.Archive;
 
 namespace RaftCluster.Node.Features.Backups;
@@ -28,7 +29,7 @@ internal sealed class PreparedBackup(
     public CancellationToken Revoked { get; init; }
 
     /// <summary>
-    /// The check of the copy. <see cref="WriteAsync"/> may begin earlier, but ends only if it passes.
+    /// The check of the copy. Writing may begin earlier, but ends only if it passes.
     /// </summary>
     public Task Verified { get; init; } = Task.CompletedTask;
 
@@ -48,6 +49,20 @@ internal sealed class PreparedBackup(
         {
             throw new IOException("the backup was too slow: the node needs the space of the old files that it held");
         }
+    }
+
+    /// <summary>Writes it, encrypted if there are recipients.</summary>
+    public async Task WriteAsync(Stream target, AgeRecipients? recipients, CancellationToken token)
+    {
+        if (recipients is null)
+        {
+            await WriteAsync(target, token);
+            return;
+        }
+
+        await using var encrypted = new AgeWriteStream(target, recipients);
+        await WriteAsync(encrypted, token);
+        await encrypted.CompleteAsync(token);
     }
 
     public void Dispose() => resources.Dispose();

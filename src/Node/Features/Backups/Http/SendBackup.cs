@@ -74,7 +74,12 @@ internal static class SendBackup
                 call.Response.AppendTrailer(Digest, digest);
             }
         }
-        catch (Exception broken) when (broken is IOException or StorageException { Fault: StorageFault.DiskFull })
+        catch (Exception broken)
+            when (broken
+                    is IOException
+                        or UnauthorizedAccessException
+                        or StorageException { Fault: not StorageFault.Corrupt }
+            )
         {
             // Part of the backup was sent. Closing the connection leaves it without its end and its digest, so the
             // client notices.

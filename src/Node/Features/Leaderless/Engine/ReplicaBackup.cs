@@ -15,11 +15,11 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </summary>
 /// <remarks>
 /// <c>StartAsync</c> checks that enough replicas respond, so that a backup fails before it has sent anything. Then
-/// <c>ReadAsync</c>, or <c>SaveAsync</c> for an older format, reads the rows and repeats that check for each page. Only
-/// a majority is sure to have every acknowledged write. So unless a "local" backup was requested:
+/// <c>ReadAsync</c>, or <c>SaveAsync</c> for an older format, reads the rows and repeats that check for each page. The
+/// replicas must overlap those of every acknowledged write. So unless a "local" backup was requested:
 /// <list type="bullet">
 /// <item>A table that all voters store needs a majority of the voters, which are pinged at the start.</item>
-/// <item>A placed table is split into partitions, and needs a majority of the members that own each.</item>
+/// <item>A placed table is split into partitions, and needs <see cref="OwnersNeededFor"/> of each.</item>
 /// </list>
 /// </remarks>
 internal sealed class ReplicaBackup : IReplicaRows
@@ -27,6 +27,8 @@ internal sealed class ReplicaBackup : IReplicaRows
     private const long BytesAllowedOnLowDisk = 1 << 20;
 
     private const int FileBufferBytes = 128 << 10;
+
+    private const int TablesCheckedAtOnce = 16;
 
     private readonly LeaderlessServices _services;
     private readonly RowPages _pages;
@@ -59,11 +61,14 @@ internal sealed class ReplicaBackup : IReplicaRows
         _server = server;
         var pings = Array.ConvertAll(tables, table => ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
         _pings =
-        [
-            .. services.Gossip.Membership.Nodes.Select(node =>
-                server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads)
-            ),
-        ];
+            tables.Length == 0
+                ? []
+                :
+                [
+                    .. services.Gossip.Membership.Nodes.Select(node =>
+                        server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads)
+                    ),
+                ];
     }
 
     /// <summary>The ids of the tables. A table's id is the revision that created it.</summary>
@@ -97,19 +102,27 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
 
         var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
-        foreach (var (tableIndex, table) in tables.Index())
+        var errors = new List<string?>();
+        foreach (var chunk in Enumerable.Range(0, tables.Length).Chunk(TablesCheckedAtOnce))
         {
-            if (Partitions.IsPlaced(table))
-            {
-                await backup.CheckOwnersAsync(table, stop);
-            }
-            else
-            {
-                await backup.CheckVotersAsync(tableIndex, stop);
-            }
+            errors.AddRange(await Task.WhenAll(chunk.Select(index => backup.CheckAsync(index, stop))));
         }
 
-        return backup;
+        if (errors.Find(error => error is not null) is not { } firstError)
+        {
+            return backup;
+        }
+
+        Table[] available = [.. tables.Where((_, index) => errors[index] is null)];
+        throw new MissingReplicasException(
+            firstError,
+            [
+                .. tables
+                    .Where((_, index) => errors[index] is not null)
+                    .Select(table => new MissingTable(table.Created, table.Name)),
+            ],
+            () => new ReplicaBackup(services, pages, server, available, isLocal)
+        );
     }
 
     /// <summary>Reads and encodes the rows, a page at a time. A page is valid until the next is requested.</summary>
@@ -195,6 +208,32 @@ internal sealed class ReplicaBackup : IReplicaRows
     private static bool BelongsInBackup(byte[] record, long now) =>
         ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
 
+    /// <summary>Returns why a table can't be backed up now; null if it can.</summary>
+    private async Task<string?> CheckAsync(int tableIndex, CancellationToken stop)
+    {
+        try
+        {
+            var table = _tables[tableIndex];
+            await (Partitions.IsPlaced(table) ? CheckOwnersAsync(table, stop) : CheckVotersAsync(tableIndex, stop));
+            return null;
+        }
+        catch (IOException unavailable)
+        {
+            return unavailable.Message;
+        }
+    }
+
+    /// <summary>
+    /// Half of the owners have every write that a majority has acknowledged. A higher w does not lower that number,
+    /// because earlier writes may have had another. With a lower w or sloppy writes, nothing short of all members is
+    /// certain, and the backup settles for a majority.
+    /// </summary>
+    private static int OwnersNeededFor(Table table) =>
+        table.Definition.Leaderless is { Sloppy: false } settings
+        && (settings.W is null or RowOptions.Majority or RowOptions.All || settings.W > settings.N / 2)
+            ? RowOptions.Half
+            : RowOptions.Majority;
+
     /// <summary>Reads the first page of a range from every replica that responds. Throws if too few do.</summary>
     private Task<ReplicaPage> ReadPageAsync(int tableIndex, StorageKeyRange range, CancellationToken stop)
     {
@@ -265,11 +304,16 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         var firstKey = StorageKeys.Of(table.Created, []);
         var emptyRange = new StorageKeyRange(From: firstKey, To: firstKey);
-        await ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: _acceptsMinority), stop);
+        await ReadPlacedAsync(
+            table,
+            emptyRange,
+            new RowOptions(R: OwnersNeededFor(table), Sloppy: _acceptsMinority),
+            stop
+        );
     }
 
     /// <summary>
-    /// Reads a page of a placed table. Unless the backup is local, it needs a majority of each partition's owners.
+    /// Reads a page of a placed table. Unless the backup is local, it needs enough of each partition's owners.
     /// </summary>
     private async Task<ReplicaPage> ReadPlacedAsync(
         Table table,
@@ -291,9 +335,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             );
         }
 
-        // However many owners were queried, a majority of each partition's must have responded.
-        var majority = new RowOptions(R: RowOptions.Majority);
-        if (!_acceptsMinority && page.CheckQuorums(majority) is { } few)
+        if (!_acceptsMinority && page.CheckQuorums(new RowOptions(R: OwnersNeededFor(table))) is { } few)
         {
             throw new IOException(
                 $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, "

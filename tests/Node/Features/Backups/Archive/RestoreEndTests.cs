@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
@@ -46,6 +47,43 @@ public sealed class RestoreEndTests : IDisposable
         {
             using var view = rows.Read();
             return view.ProgressOf("s", ProgressPart.Position)?.ToArray();
+        }
+    }
+
+    [Fact]
+    public async Task Leaderless_rows_come_from_the_last_file_that_was_read_in_time()
+    {
+        var token = TestContext.Current.CancellationToken;
+        await using var node = await CreateAsync();
+        node.Node.Consensus.StateVersion = EntryFormats.OfNewBackupParts;
+        var source = node.Node.Backups;
+        var since = (await node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""")).Revision;
+        await SaveAsync(await source.PrepareFullAsync(token));
+        await node.Node.SendAsync("PUT", "/v1/tables/carts/rows/early", "{}");
+
+        // Both increments build on the full backup, as those of two nodes do.
+        await SaveAsync(await PrepareAsync());
+        var slow = await PrepareAsync();
+        var time = slow.Header.CreatedAt;
+        await node.Node.SendAsync("PUT", "/v1/tables/carts/rows/late", "{}");
+        await SaveAsync(slow);
+        await SaveAsync(await PrepareAsync());
+
+        var restored = await RunAsync([.. Restore, "--to-time", RestorableRange.Format(time)]);
+        Assert.Equal(1, restored.Json.GetProperty("leaderless").GetProperty("carts").GetProperty("rows").GetInt32());
+
+        async Task<PreparedBackup> PrepareAsync()
+        {
+            _ = TimeAfter(UnixTime.ToMicroseconds(DateTimeOffset.UtcNow));
+            return source.PrepareIncrement(since, await source.GatherLeaderlessRowsAsync(token), out _)!;
+        }
+
+        async Task SaveAsync(PreparedBackup prepared)
+        {
+            using var backup = prepared;
+            Directory.CreateDirectory(Backups);
+            await using var file = File.Create(Path.Combine(Backups, backup.FileName));
+            await backup.WriteAsync(file, token);
         }
     }
 

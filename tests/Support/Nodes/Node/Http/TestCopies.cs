@@ -22,6 +22,11 @@ internal sealed class TestCopies(RowStore store, string folder) : IRowSnapshots
 
     public TokenBucket? CopyRate => null;
 
+    /// <summary>The hold that the next incremental backup gets; null for one that is never revoked.</summary>
+    public ViewHold? Hold { get; set; }
+
+    public ViewHold HoldView() => Hold ?? new(TimeProvider.System);
+
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {
         if (Failure is { } failure)

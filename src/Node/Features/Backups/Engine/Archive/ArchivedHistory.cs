@@ -103,14 +103,13 @@ internal sealed class ArchivedHistory
         );
 
     /// <summary>Chooses a full backup, and the files that lead from it to a target.</summary>
-    /// <param name="mayStartFrom">
-    /// Whether the restore may start from a full backup, because that has no write after the target. For a target time,
-    /// the caller must read the header: the name has the time of the node's clock, but writes have that of the
-    /// leader's.
+    /// <param name="isInTime">
+    /// Whether a full backup, or an increment's leaderless rows, have no write after the target. For a target time, the
+    /// caller must read the file: its name only says when the backup began, and by the node's clock.
     /// </param>
     /// <returns>For a time, the files go on to the end of the range, and the replay finds where to stop.</returns>
     /// <exception cref="BackupException">The target is in a gap, or outside the archive.</exception>
-    public List<ArchivedFile> Plan(RestoreTarget target, Func<ArchivedFile, bool> mayStartFrom)
+    public List<ArchivedFile> Plan(RestoreTarget target, Func<ArchivedFile, bool> isInTime)
     {
         // Without a target revision, go to the newest one. File names don't show which revision a time means, so a plan
         // for a time goes to the end of its range.
@@ -123,10 +122,10 @@ internal sealed class ArchivedHistory
         // Start with the newest suitable full backup, go on to the newest increment, and then to the end.
         var full =
             _files.FindLast(file =>
-                file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && mayStartFrom(file)
+                file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && isInTime(file)
             ) ?? throw Unreachable(target);
         List<ArchivedFile> plan = [full];
-        ExtendToNewestIncrement(plan, IsWithinTarget);
+        ExtendToNewestIncrement(plan, IsWithinTarget, isInTime);
         Extend(plan, _files, end, IsWithinTarget);
         InsertNewestSegment(plan, IsWithinTarget);
         return plan;
@@ -139,23 +138,23 @@ internal sealed class ArchivedHistory
     /// </summary>
     public List<ArchivedFile> PlanForKeys(
         RestoreTarget target,
-        Func<ArchivedFile, bool> mayStartFrom,
+        Func<ArchivedFile, bool> isInTime,
         Func<ArchivedFile, bool> hasKey
     )
     {
         var nodes = _files.GroupBy(file => file.Prefix).ToList();
         if (nodes.Count == 1)
         {
-            return Plan(target, mayStartFrom);
+            return Plan(target, isInTime);
         }
 
         // Opening every segment would double the requests, so each node's first one stands for the others.
         bool IsReadable(List<ArchivedFile> plan) =>
             plan.DistinctBy(file => file.IsSegment ? file.Prefix : file.Address).All(hasKey);
 
-        // mayStartFrom may have to read the header, which needs the key. So accept a full backup without a key here,
+        // isInTime may have to read the header, which needs the key. So accept a backup without a key here,
         // and let IsReadable reject the plan.
-        var planOfAllNodes = Plan(target, full => !hasKey(full) || mayStartFrom(full));
+        var planOfAllNodes = Plan(target, file => !hasKey(file) || isInTime(file));
         if (IsReadable(planOfAllNodes))
         {
             return planOfAllNodes;
@@ -167,7 +166,7 @@ internal sealed class ArchivedHistory
         {
             try
             {
-                var plan = new ArchivedHistory(Name, node, _earliestTimeOf).Plan(fixedTarget, mayStartFrom);
+                var plan = new ArchivedHistory(Name, node, _earliestTimeOf).Plan(fixedTarget, isInTime);
                 if (IsReadable(plan))
                 {
                     return plan;
@@ -240,11 +239,14 @@ internal sealed class ArchivedHistory
     /// Extends a plan, which has only its full backup so far, to the newest increment within the target. That one has
     /// the newest rows of tables without a leader, so it is wanted even if it adds no revision.
     /// </summary>
-    private void ExtendToNewestIncrement(List<ArchivedFile> plan, Func<ArchivedFile, bool> isWithinTarget)
+    private void ExtendToNewestIncrement(
+        List<ArchivedFile> plan,
+        Func<ArchivedFile, bool> isWithinTarget,
+        Func<ArchivedFile, bool> isInTime
+    )
     {
-        var increment = _files
-            .Skip(_files.IndexOf(plan[0]))
-            .LastOrDefault(file => file.Kind == BackupHeader.Increment && isWithinTarget(file));
+        var increment = _files[_files.IndexOf(plan[0])..]
+            .FindLast(file => file.Kind == BackupHeader.Increment && isWithinTarget(file) && isInTime(file));
         if (increment is null)
         {
             return;

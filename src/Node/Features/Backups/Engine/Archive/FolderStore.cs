@@ -19,6 +19,8 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
 {
     public string Location => folder;
 
+    public IBackupStore Below(string name) => new FolderStore(Path.Combine(folder, name), identities);
+
     public string AddressOf(string history, string name) =>
         name.EndsWith(BackupFormat.EncryptedSuffix, StringComparison.Ordinal)
             ? Path.Combine(folder, history, name)

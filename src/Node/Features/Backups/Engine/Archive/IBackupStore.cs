@@ -27,6 +27,9 @@ internal interface IBackupStore : IDisposable
     /// <returns>Its length.</returns>
     Task<long> WriteAsync(string address, long expectedBytes, Func<Stream, Task> write, CancellationToken token);
 
+    /// <summary>A store below this one, which this one's listings ignore. The caller must not dispose of it.</summary>
+    IBackupStore Below(string name);
+
     /// <summary>Opens a file. A bucket starts to fetch it at once, and reports a failure at the first read.</summary>
     Stream OpenRead(ArchivedFile file);
 

@@ -94,12 +94,11 @@ internal sealed partial class NodeArchive(
     public bool CanWriteMarker => ownership.CanWriteMarker;
 
     /// <summary>
-    /// Whether a later attempt may succeed after this failure. A failure of the node's own rows, other than a full
-    /// disk, also ends the node here.
+    /// Whether a later attempt may succeed after this failure. If the node's own rows are corrupt, it exits here.
     /// </summary>
     public bool CanRetry(Exception failure)
     {
-        if (failure is StorageException { Fault: not StorageFault.DiskFull } fatal)
+        if (failure is StorageException { Fault: StorageFault.Corrupt } fatal)
         {
             consensus.Fail(fatal);
             return false;
@@ -192,7 +191,12 @@ internal sealed partial class NodeArchive(
             // again.
             var earlierBytes = file.IsSegment ? 0 : Math.Max(_lastBackupBytes, Ledger.Newest?.Bytes ?? 0);
             var expectedBytes = Math.Max(backup.ExpectedBytes, earlierBytes + (earlierBytes / 2));
-            var bytes = await store.WriteAsync(address, expectedBytes, WriteAsync, token);
+            var bytes = await store.WriteAsync(
+                address,
+                expectedBytes,
+                target => backup.WriteAsync(target, recipients, token),
+                token
+            );
             file = file with { Bytes = bytes };
             journal.Confirm(file);
             lock (_uploadsGate)
@@ -215,19 +219,6 @@ internal sealed partial class NodeArchive(
             {
                 _lastBackupBytes = backup.WrittenBytes;
             }
-        }
-
-        async Task WriteAsync(Stream target)
-        {
-            if (recipients is null)
-            {
-                await backup.WriteAsync(target, token);
-                return;
-            }
-
-            await using var encrypted = new AgeWriteStream(target, recipients);
-            await backup.WriteAsync(encrypted, token);
-            await encrypted.CompleteAsync(token);
         }
     }
 

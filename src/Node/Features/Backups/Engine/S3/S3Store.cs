@@ -21,6 +21,8 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     /// </summary>
     public S3Url? NearbyArchive { get; private set; }
 
+    public IBackupStore Below(string name) => new S3Store(url with { Key = url.KeyPrefix + name }, connection);
+
     public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
 
     /// <summary>

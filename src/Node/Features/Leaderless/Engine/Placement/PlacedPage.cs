@@ -42,7 +42,7 @@ internal sealed class PlacedPage(
     public List<ReplicaPage> Pages { get; } = [new(range, [])];
 
     /// <summary>The error if some partition has too few responses in <see cref="ReadAsync"/>; otherwise null.</summary>
-    /// <param name="requested">Usually the read's own options. A backup requires a majority, whatever it read.</param>
+    /// <param name="requested">Usually the read's own options. A backup reads more than it requires.</param>
     public RowOutcome.TooFewReplicas? CheckQuorums(RowOptions requested)
     {
         foreach (var partition in _partitions)

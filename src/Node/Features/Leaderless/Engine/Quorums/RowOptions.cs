@@ -20,6 +20,9 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
 
     public const int Majority = LeaderlessSettings.Majority;
 
+    /// <summary>The fewest replicas that overlap every majority: 1 of 2, 2 of 3, or 2 of 4. For backups.</summary>
+    public const int Half = -3;
+
     /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
     public WriteAttempt? Attempt { get; init; }
 
@@ -81,6 +84,11 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         if (requested is not { } count || count == Majority)
         {
             return MajorityOf(owners);
+        }
+
+        if (count == Half)
+        {
+            return owners - MajorityOf(owners) + 1;
         }
 
         if (count == All)

@@ -89,8 +89,7 @@ internal sealed class ReplicaFiles : IAsyncDisposable
         // for the caller. Later, it ends the process.
         void OnLogFailure(int exitCode, string why)
         {
-            var kind = exitCode == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk;
-            var fault = new StorageException(folder, kind, why);
+            var fault = new StorageException(folder, StorageFaults.Of(exitCode), why);
             if (!Volatile.Read(ref isOpen))
             {
                 throw fault;

@@ -1,0 +1,101 @@
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+// RecoveryTrial builds the rows of a recovered cluster. This part leaves an entry out, but keeps its revisions. Later
+// entries name rows, tables, leases and fences by revision, and would fail if those numbers shifted.
+internal sealed partial class RecoveryTrial
+{
+    // An estimate replays the later entries once for each number that it tries.
+    private const int MaxEstimate = 16;
+    private const int EntriesPerEstimate = 10_000;
+
+    /// <summary>How many revisions a skipped entry had, by its index, where the operator has said so.</summary>
+    public required IReadOnlyDictionary<long, long?> StatedRevisions { get; init; }
+
+    /// <summary>Leaves the next entry out, and applies those after it up to <paramref name="last"/>.</summary>
+    private bool TrySkip(SurvivingLog log, long index, long last)
+    {
+        var entry = log.Read(index - 1, index).Single();
+        if (entry.Kind != LogEntryKind.Command)
+        {
+            Rejection = $"entry {index} is no write, so leaving it out can't help";
+            return false;
+        }
+
+        // An entry that no node has survived is never run here, because it might crash this process too.
+        var wasApplied = sources.Exists(folder => folder.AppliedIndex >= index);
+        var known =
+            StatedRevisions[index] ?? (wasApplied && !entry.Payload.IsEmpty ? CountRevisions(log, index) : null);
+        var revisions = known ?? EstimateRevisions(log, entry, Math.Min(last, index + EntriesPerEstimate));
+        LeaveOut(Rows, entry, revisions);
+        var isApplied = TryApply(Rows, log, last, out var failures);
+        Skipped.Add(
+            new(index, entry.Term, Describe(entry), wasApplied, revisions, IsEstimated: known is null, failures)
+        );
+        return isApplied;
+    }
+
+    private long? CountRevisions(SurvivingLog log, long index) =>
+        OnCopy(copy =>
+            Apply(copy, log, index, out _) is null
+                ? RowStore.PositionOf(copy).Revision - RowStore.PositionOf(Rows).Revision
+                : null
+        );
+
+    /// <summary>Finds the number of revisions with which the fewest later transactions fail.</summary>
+    private long EstimateRevisions(SurvivingLog log, LogEntry entry, long last)
+    {
+        // A corrupt entry was most likely one write, and one that can't be applied has made no revision.
+        var likeliest = entry.Payload.IsEmpty ? 1 : 0;
+        var (best, fewest) = (likeliest, long.MaxValue);
+        foreach (var revisions in Enumerable.Range(0, MaxEstimate + 1).Prepend(likeliest).Distinct())
+        {
+            var failures = OnCopy(copy =>
+            {
+                LeaveOut(copy, entry, revisions);
+                return Apply(copy, log, last, out var count) is null ? count : null;
+            });
+            if (failures < fewest)
+            {
+                (best, fewest) = (revisions, failures.Value);
+            }
+
+            // Null means that a later entry must be left out too, which the caller then reports.
+            if (failures is 0 or null)
+            {
+                break;
+            }
+        }
+
+        return best;
+    }
+
+    private long? OnCopy(Func<string, long?> measure)
+    {
+        var copy = Path.Combine(_scratch, Path.GetRandomFileName());
+        Copy(Rows, copy);
+        var result = measure(copy);
+        LocalDisk.Instance.DeleteFolder(copy);
+        return result;
+    }
+
+    private static void LeaveOut(string folder, LogEntry entry, long revisions)
+    {
+        using (var rows = RowStore.Open(folder))
+        {
+            _ = rows.Apply(entry.Index, entry.Term, default);
+        }
+
+        using var replay = HistoryReplay.Open(folder);
+        for (var made = 0; made < revisions; made++)
+        {
+            // One at a time, so that the change log has no gap, which would need a higher state version.
+            replay.SkipTo(replay.Position.Revision + 1);
+        }
+
+        replay.Flush();
+    }
+}
