@@ -6,6 +6,7 @@ import re
 import select
 import zlib
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from email.message import Message
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ from features import WEBHOOKS, receiving
 from stored import quote
 
 from . import answers, nodes
-from .steps import NODES, Step, request
+from .steps import NODES, Scene, Step, request
 
 # The collections that the player empties after a scene that has one of the words, with the paths of their items.
 COLLECTIONS = [
@@ -34,24 +35,31 @@ class Player:
         self.connection = Transport.connect(port)
         self.kept: dict[str, Any] = {}
 
+    def play_all(self, scenes: list[Scene]) -> Iterator[list[dict[str, Any]]]:
+        """Yields the answers of each scene. Those with their own clusters often wait, so they run beside the others."""
+        pool = ThreadPoolExecutor(1)
+        try:
+            apart = {name: pool.submit(self.play_apart, name, steps) for name, steps in scenes if "start" in steps[0]}
+            for name, steps in scenes:
+                yield apart[name].result() if name in apart else self.play(name, steps)
+        finally:
+            pool.shutdown(cancel_futures=True)
+
     def play(self, name: str, steps: list[Step]) -> list[dict[str, Any]]:
         """Returns an answer for each step. The node is empty afterwards, so a difference stays within its scene."""
         self.kept = {"scene": f"{zlib.crc32(name.encode()):08x}", "admin": ADMIN_TOKEN}
         try:
-            if "start" in steps[0]:
-                return self.play_apart(steps)
             played = [self.answer(step) for step in steps]
             self.clear(json.dumps(steps))
         except (OSError, Failed) as failure:
             raise Failed(f"{name}: {failure}") from failure
         return played
 
-    def play_apart(self, steps: list[Step]) -> list[dict[str, Any]]:
-        with Cluster(self.programs, self.folder / self.kept["scene"], []) as cluster:
+    def play_apart(self, name: str, steps: list[Step]) -> list[dict[str, Any]]:
+        with Cluster(self.programs, self.folder / name, []) as cluster:
             player = Player(cluster, NODES["n1"][0])
-            player.kept = self.kept
             with contextlib.closing(player.connection):
-                return [player.answer(step) for step in steps]
+                return player.play(name, steps)
 
     def answer(self, step: Step) -> dict[str, Any]:
         if "start" in step:

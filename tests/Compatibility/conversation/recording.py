@@ -27,7 +27,10 @@ def record(programs: Programs, folder: Path, only: Collection[str] = ()) -> Reco
         scenes = [*variations.scenes(document, SEED), *walks.scenes(SEED)]
         scenes += [scene for part in (commands, imports, columns, members, stories) for scene in part.scenes()]
         chosen = [(name, steps) for name, steps in scenes if not only or name in only]
-        return [{"name": name, "steps": steps, "answers": player.play(name, steps)} for name, steps in chosen]
+        return [
+            {"name": name, "steps": steps, "answers": answers}
+            for (name, steps), answers in zip(chosen, player.play_all(chosen))
+        ]
 
 
 def save(recording: Recording, release: Path) -> None:
@@ -41,8 +44,9 @@ def load(release: Path) -> Recording:
 def replay(recording: Recording, programs: Programs, folder: Path) -> Iterator[str]:
     """Yields each difference, as SCENE | STEP | DIFFERENCE."""
     with playing(programs, folder) as player:
-        for scene in recording:
-            played = zip(scene["steps"], scene["answers"], player.play(scene["name"], scene["steps"]))
+        scenes = [(scene["name"], scene["steps"]) for scene in recording]
+        for scene, answers in zip(recording, player.play_all(scenes)):
+            played = zip(scene["steps"], scene["answers"], answers)
             for number, (step, expected, actual) in enumerate(played, 1):
                 place = f"{scene['name']} | {number}. {step.get('label') or title(step)[:60]}"
                 # Another status brings another body, whose differences would say nothing more.
