@@ -49,7 +49,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     public long Fork { get; private set; }
 
     /// <summary>The leaderless tables created after <see cref="Fork"/>, whose replicas are not used.</summary>
-    public List<string> EmptiedTables { get; } = [];
+    public List<string> EmptiedTables { get; private set; } = [];
 
     public bool HasEtcdClients { get; private set; }
 
@@ -160,21 +160,19 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     private void Finish(SurvivingLog log)
     {
         long[] stops = [.. skips.Order(), Chosen.Last.Index + 1];
-        if (!TryApply(Rows, log, stops[0] - 1, out _))
+        var isApplied = TryApply(Rows, log, stops[0] - 1, out _);
+        for (var at = 0; isApplied && at < skips.Count; at++)
         {
-            return;
+            isApplied = TrySkip(log, stops[at], last: stops[at + 1] - 1);
         }
+    }
 
-        Fork = RowStore.PositionOf(Rows).Revision;
-        if (stops.Zip(stops.Skip(1)).All(pair => TrySkip(log, pair.First, last: pair.Second - 1)))
-        {
-            using var rows = RowStore.Open(Rows);
-            using var view = rows.Read();
-            (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
-            EmptiedTables.AddRange(
-                new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).Select(table => table.Name)
-            );
-        }
+    private void RecordResult(RowStore rows)
+    {
+        using var view = rows.Read();
+        (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
+        Fork = skips.All(index => index > rows.Applied.Index) ? Revision : Fork;
+        EmptiedTables = [.. new TableRouter(rows).Leaderless.Where(one => one.Created > Fork).Select(one => one.Name)];
     }
 
     /// <summary>Applies the log up to an entry, and sets <see cref="Rejection"/> if that is not possible.</summary>
@@ -204,6 +202,11 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
                     + $"{OneLine.Of(broken)}. To leave it out, use "
                     + $"{RecoverCommand.Skip} {string.Join(',', skips.Append(entry.Index).Order())}";
             }
+        }
+
+        if (folder == Rows)
+        {
+            RecordResult(rows);
         }
 
         return null;
