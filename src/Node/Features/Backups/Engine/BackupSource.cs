@@ -40,10 +40,10 @@ public sealed class BackupSource(
     /// <summary>The revision that this replica has applied.</summary>
     internal long Revision => store.Applied.Revision;
 
-    /// <summary>The index of the last log entry that this replica has applied.</summary>
-    internal long Index => store.Applied.Index;
+    /// <inheritdoc cref="IStateMachine.BackupIndex"/>
+    internal long Index => store.BackupIndex;
 
-    /// <summary>The leader's time in that entry.</summary>
+    /// <summary>The leader's time in the last applied entry.</summary>
     internal DateTimeOffset AppliedTime => UnixTime.FromMicroseconds(store.Applied.Time);
 
     /// <summary>
