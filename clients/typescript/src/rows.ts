@@ -195,9 +195,9 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
    */
   async addColumn(
     { name, ...column }: Schemas['Column'],
-    options: WriteOptions & { erase?: boolean } = {},
+    options: WriteOptions | WriteOptions & { erase?: boolean } = {},
   ): Promise<Schemas['Table']> {
-    const content = { ...json(column), query: options.erase ? { erase: 'true' } : {} }
+    const content = { ...json(column), query: 'erase' in options && options.erase ? { erase: 'true' } : {} }
     return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name)}`, options, content))
   }
 
