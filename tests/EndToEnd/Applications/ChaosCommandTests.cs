@@ -29,7 +29,7 @@ public sealed class ChaosCommandTests : IDisposable
     public Task Option_that_the_nodes_reject_is_a_usage_error() =>
         ExpectAsync(2, "--max-value", "--node-option", "max-value=much", "--", "true");
 
-    [Fact, Essential]
+    [Fact, Long]
     public async Task Failed_command_is_told_from_the_cluster_and_leaves_no_process()
     {
         Write("token", $"\uFEFF# For tests\r\n; only\r\n{Guid.NewGuid():N}\r\n");
