@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -183,7 +184,11 @@ int rename(const char *from, const char *to)
     NEXT(rename)
     if (told != NULL && __atomic_load_n(&told->left, __ATOMIC_SEQ_CST) > 0)
     {
-        meet(RENAME, "rename", to);
+        /* A node names its directories by their descriptors, as /proc/self/fd/N. */
+        char parent[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
+        const char *name = strrchr(to, '/');
+        snprintf(parent, sizeof parent, "%.*s", name == NULL ? 0 : (int)(name - to), to);
+        meet(RENAME, "rename", name != NULL && realpath(parent, path) != NULL ? strcat(path, name) : to);
     }
 
     return real(from, to);

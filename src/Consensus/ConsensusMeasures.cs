@@ -26,8 +26,15 @@ public sealed class ConsensusMeasures
     /// <summary>When scrubbing last found all files sound, in milliseconds since 1970; 0 if it has not yet.</summary>
     public long ScrubbedAt { get; internal set; }
 
-    /// <summary>The damage that the last pass of scrubbing found; null for none.</summary>
-    public string? Damage { get; internal set; }
+    /// <summary>The corruption that scrubbing or a snapshot has found, or <see cref="LostLog"/>; null for none.</summary>
+    public string? Damage
+    {
+        get => field ?? LostLog;
+        internal set;
+    }
+
+    /// <summary>Describes a log segment that has recently disappeared while it was in use; null for none.</summary>
+    internal string? LostLog { get; set; }
 
     /// <summary>The members for which this leader has stopped holding its log, until they catch up.</summary>
     public IReadOnlyList<string> TooSlowMembers { get; internal set; } = [];

@@ -140,9 +140,6 @@ public sealed record ConsensusOptions
     /// <summary>The longest pause between two passes that check all files; null for no passes.</summary>
     public TimeSpan? ScrubInterval { get; init; }
 
-    /// <summary>The folders of the tables without a leader, which a pass checks too, once they exist.</summary>
-    public (string Log, string Rows)? LeaderlessFolders { get; init; }
-
     /// <summary>
     /// The bytes of log that are retained before a snapshot. A follower that lacks no more than that catches up from
     /// the log.

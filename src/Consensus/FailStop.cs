@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node;
 
@@ -66,7 +67,7 @@ public static partial class FailStop
     {
         // The first failure determines the exit code. Later ones block here until the process ends.
         _ending.Enter();
-        var lines = $"raftcluster-node: {message}\n";
+        var lines = $"raftcluster-node: {PinnedDirectory.Describe(message)}\n";
         if (code == ExitCode.Internal && ApplyingEntry is > 0 and var entry)
         {
             // A node never skips an entry by itself: the failure may be its own, and the replicas would then differ.

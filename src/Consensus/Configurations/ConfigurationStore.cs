@@ -39,6 +39,12 @@ internal sealed class ConfigurationStore
     // replaced under the lock, so that readers (every request and commit) do not wait for the disk during a write.
     private volatile ConfigurationAt[] _known;
 
+    // The content of the file; null while there is none.
+    private byte[]? _stored;
+
+    // Null until the file has been checked against it.
+    private ConfigurationMarker? _marker;
+
     private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop)
     {
         _disk = disk;
@@ -72,7 +78,7 @@ internal sealed class ConfigurationStore
         var known =
             Decode(bytes)
             ?? throw new LogDamageException(path, offset: 0, index: null, "it does not say who the members are");
-        return new ConfigurationStore(disk, path, known, stop);
+        return new ConfigurationStore(disk, path, known, stop) { _stored = bytes };
     }
 
     /// <summary>Creates a store with one fixed configuration and no file.</summary>
@@ -83,8 +89,36 @@ internal sealed class ConfigurationStore
     /// Makes a configuration the only one that the node of a data folder knows, while no node uses the folder.
     /// </summary>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public static void Replace(IDisk disk, string data, ConfigurationAt only) =>
+    public static void Replace(IDisk disk, string data, ConfigurationAt only)
+    {
+        new ConfigurationMarker(disk, data).Write(index: 0);
         SmallFile.Replace(disk, Path.Combine(data, FileName), Encode([only]));
+    }
+
+    /// <summary>Checks that the file has every change of members that the marker and the log show.</summary>
+    /// <exception cref="LogDamageException">The file is missing, or is an older copy.</exception>
+    public void RequireCurrent(ConfigurationMarker marker, SegmentedLog log)
+    {
+        var unknown = log
+            .ConfigurationsAtStart.Where(entry => log.TermAt(entry.Index) == entry.Term)
+            .Except(_known.Select(known => (known.Index, known.Term)))
+            .Select(entry => entry.Index)
+            .Append(marker.Read())
+            .Max();
+        if (unknown > _known[0].Index)
+        {
+            throw new LogDamageException(
+                _path,
+                offset: 0,
+                index: null,
+                $"it is missing or an older copy, and lacks the members of entry {unknown}. Put the file back, or "
+                    + "see docs/operate/damage.md"
+            );
+        }
+
+        _marker = marker;
+        UpdateMarker();
+    }
 
     /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>
     public void Initialize(ConfigurationAt initial)
@@ -169,12 +203,24 @@ internal sealed class ConfigurationStore
         }
     }
 
-    /// <summary>Replaces a damaged file by the configurations in memory.</summary>
-    public void Rewrite()
+    /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
+    public bool Restore()
     {
         lock (_gate)
         {
-            Write(_known);
+            return _stored is not null && SmallFile.Restore(_disk, _path, _stored);
+        }
+    }
+
+    private void UpdateMarker()
+    {
+        try
+        {
+            _marker?.Write(_known[0].Index);
+        }
+        catch (DiskException)
+        {
+            // An older marker is still true, and a node must start on a full disk.
         }
     }
 
@@ -182,8 +228,11 @@ internal sealed class ConfigurationStore
     {
         try
         {
-            SmallFile.Replace(_disk, _path, Encode(known));
+            var bytes = Encode(known);
+            SmallFile.Replace(_disk, _path, bytes);
+            _stored = bytes;
             _known = known;
+            UpdateMarker();
         }
         catch (DiskException failed)
         {

@@ -106,6 +106,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <summary>Has the disk tested whenever a write outside consensus waits for it.</summary>
     public void WatchOtherWrites(Func<bool> isPending) => Core.DiskWatch.IsOtherWritePending = isPending;
 
+    /// <summary>Has scrubbing check another store too, once it exists.</summary>
+    internal void ScrubAlso(Func<Log.ILoggedStore?> store) => _parts.Scrubber.OtherStore = store;
+
     /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
     public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);
 

@@ -20,7 +20,6 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     private readonly ApplyLoop _applying;
     private readonly SnapshotReceiver _receiver;
     private readonly LogCompactor _compactor;
-    private readonly Scrubber _scrubber;
     private readonly PeerService _service;
 
     public ConsensusParts(
@@ -117,7 +116,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             time,
             logger
         );
-        _scrubber = new Scrubber(storage, core, options, stop, machineTime, logger);
+        Scrubber = new Scrubber(storage, core, options, stop, machineTime, logger);
         core.SnapshotSenderFactory = (member, link) =>
             new SnapshotSender(
                 member,
@@ -191,13 +190,15 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public PeerServer Server { get; }
 
+    public Scrubber Scrubber { get; }
+
     public async Task StartAsync(CancellationToken token)
     {
         await Core.StartAsync(() => Server.Open(_service), token);
         Core.Reachability.Start();
         Core.DiskWatch.Start();
         _compactor.Start();
-        _scrubber.Start();
+        Scrubber.Start();
     }
 
     /// <summary>Stops following and leading, and finishes applying what is committed.</summary>
@@ -209,7 +210,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _scrubber.DisposeAsync();
+        await Scrubber.DisposeAsync();
         await _compactor.DisposeAsync();
         await Core.DisposeAsync();
         await _applying.CloseAsync();

@@ -35,6 +35,9 @@ internal sealed partial class Scrubber(
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
 
+    /// <summary>Returns the store of leaderless tables; null until there is one.</summary>
+    public Func<ILoggedStore?>? OtherStore { get; set; }
+
     public void Start()
     {
         if (options.ScrubInterval is { } interval)
@@ -63,15 +66,14 @@ internal sealed partial class Scrubber(
 
     private async Task RunPassAsync()
     {
-        storage.RewriteDamagedSmallFiles(what => Log.Rewritten(logger, what));
-        var inLog = await CheckLogAsync(Path.Combine(storage.Folders.Data, LogFolder.Name));
-        var own = inLog ?? await CheckRowsAsync(() => storage.Folders.Current);
+        var inLog = await CheckLogAsync(storage);
+        var own = inLog ?? await CheckRowsAsync(storage);
 
         // Damage to the tables without a leader is only reported: no other node may have some of their sound rows.
         var damage = own;
-        if (options.LeaderlessFolders is var (log, rows) && File.Exists(Path.Combine(rows, "CURRENT")))
+        if (OtherStore?.Invoke() is { } other)
         {
-            damage ??= await CheckLogAsync(log) ?? await CheckRowsAsync(() => rows);
+            damage ??= await CheckLogAsync(other) ?? await CheckRowsAsync(other);
         }
 
         options.Measures.Damage = damage?.Message;
@@ -103,40 +105,69 @@ internal sealed partial class Scrubber(
             && responses.Count(yes => yes) - unfit > core.Peers.VoterNames.Length / 2;
     }
 
-    private async Task<Failure?> CheckRowsAsync(Func<string> folder)
+    private async Task<Failure?> CheckRowsAsync(ILoggedStore store)
     {
         var scrub = new StoreScrub(StepBytes);
         var isComplete = false;
         while (true)
         {
-            var failure = await ConfirmAsync(() => isComplete = scrub.Step(folder()));
+            var failure = await ConfirmAsync(() => isComplete = scrub.Step(store.RowsPath));
             if (failure is not null || isComplete)
             {
-                return failure;
+                return failure ?? await ConfirmAsync(store.VerifyPersisted);
             }
 
             await Task.Delay(_stepPause, time, _stopping.Token);
         }
     }
 
-    // A log is short, and its segments are soon reused, so it is read without a pause.
-    private Task<Failure?> CheckLogAsync(string folder) =>
-        ConfirmAsync(() =>
+    private async Task<Failure?> CheckLogAsync(ILoggedStore store)
+    {
+        var failure = await ConfirmAsync(() => ReadLog(store.Log));
+        if (failure is { Code: ExitCode.Corrupt })
         {
-            foreach (var finding in LogInspector.Read(folder))
-            {
-                _stopping.Token.ThrowIfCancellationRequested();
-                if (finding is LogFinding.Damaged(var file, var offset, var what))
-                {
-                    throw new LogDamageException(Path.Combine(folder, file), offset, index: null, what);
-                }
+            // The rows in memory may be the only intact copy of those entries.
+            _ = await ConfirmAsync(store.Flush);
+        }
 
-                if (finding is LogFinding.SegmentBegins)
-                {
+        return failure;
+    }
+
+    // A log is short, and its segments are soon reused, so it is read without a pause.
+    private void ReadLog(SegmentedLog log)
+    {
+        var (folder, synced) = (log.Location.Source, log.SyncedEnd);
+        var ends = new Dictionary<string, long>();
+        foreach (var finding in LogInspector.Read(folder))
+        {
+            _stopping.Token.ThrowIfCancellationRequested();
+            switch (finding)
+            {
+                case LogFinding.Damaged(var file, var offset, var what):
+                    throw new LogDamageException(Path.Combine(folder, file), offset, index: null, what);
+                case LogFinding.SegmentBegins:
                     LibC.DropFromPageCache(Path.Combine(folder, finding.File));
-                }
+                    ends[finding.File] = SegmentHeader.RecordsBegin;
+                    break;
+                case LogFinding.Written written:
+                    ends[finding.File] = written.Offset + LogRecord.SizeOf(written.Entry.Payload.Length);
+                    break;
+                default:
+                    break;
             }
-        });
+        }
+
+        // A segment whose end is zeroed looks like one that was never longer.
+        if (synced is var (name, expected) && ends.TryGetValue(name, out var end) && end < expected)
+        {
+            throw new LogDamageException(
+                Path.Combine(folder, name),
+                end,
+                index: null,
+                "records that were synced are missing"
+            );
+        }
+    }
 
     /// <summary>Repeats a check until it passes, or has failed often enough in the same way.</summary>
     private async Task<Failure?> ConfirmAsync(Action check)
@@ -157,6 +188,11 @@ internal sealed partial class Scrubber(
                 // Damage does not move on. The check has caught up with the log's writer, and all before is sound.
                 return null;
             }
+            catch (ObjectDisposedException)
+            {
+                // A node that stops closes the store of leaderless tables first.
+                return null;
+            }
             catch (Exception failed) when (failed is StorageException or IOException or LogDamageException)
             {
                 (repeats, last) = (failed.Message == last?.Message ? repeats + 1 : 1, failed);
@@ -175,8 +211,5 @@ internal sealed partial class Scrubber(
     {
         [LoggerMessage(1246, LogLevel.Error, "scrubbing has found damage: {Damage}")]
         public static partial void Found(ILogger logger, string damage);
-
-        [LoggerMessage(1247, LogLevel.Warning, "scrubbing has written a file again: {Damage}")]
-        public static partial void Rewritten(ILogger logger, string damage);
     }
 }

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Storage;
+
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>What is on the disk is not what was written there, and a crash can't explain it.</summary>
@@ -17,9 +19,9 @@ internal class LogDamageException : Exception
 
     /// <summary>For the subclasses, which write their own message.</summary>
     protected LogDamageException(string path, long offset, string message)
-        : base(message)
+        : base(PinnedDirectory.Describe(message))
     {
-        Path = path;
+        Path = PinnedDirectory.Describe(path);
         Offset = offset;
     }
 
@@ -39,7 +41,7 @@ internal sealed class LogGoneException(string data)
     )
 {
     public static string Describe(string data) =>
-        $"{System.IO.Path.Combine(data, LogFolder.Name)} is empty or gone, though this node had a log: "
+        $"{PinnedDirectory.Describe(System.IO.Path.Combine(data, LogFolder.Name))} is empty or gone, though this node had a log: "
         + $"is its disk mounted?";
 }
 

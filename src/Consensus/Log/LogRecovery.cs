@@ -21,6 +21,9 @@ internal sealed class LogRecovery
 
     public TermIndex Terms { get; private set; } = new(floor: 0, floorTerm: 0);
 
+    /// <summary>The entries that change the members, including those that were replaced later.</summary>
+    public List<(long Index, long Term)> Configurations { get; } = [];
+
     /// <summary>The segments before the last reset of the log, oldest first. They are to be removed.</summary>
     public IReadOnlyList<Segment> Void { get; private set; } = [];
 
@@ -221,6 +224,10 @@ internal sealed class LogRecovery
 
         Terms.Add(record.Term);
         Index.Put(record.Index, segment, (uint)offset);
+        if (record.Kind == (byte)LogEntryKind.Configuration)
+        {
+            Configurations.Add((record.Index, record.Term));
+        }
     }
 
     private static void Require(bool condition, IDiskFile file, long offset, string error, long? index = null)

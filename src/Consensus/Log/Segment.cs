@@ -33,6 +33,9 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
         set => Volatile.Write(ref _end, value);
     }
 
+    /// <summary>Whether another program has deleted, replaced or truncated the file.</summary>
+    public bool IsLost => !File.IsAtPath || File.Length < Size;
+
     /// <summary>How many bytes of synced records it has.</summary>
     public long RecordBytes => End - SegmentHeader.RecordsBegin;
 

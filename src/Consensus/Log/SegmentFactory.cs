@@ -86,8 +86,9 @@ internal sealed class SegmentFactory(
     public void Remove(Segment segment)
     {
         // The file is closed only if no reader uses it. A file of another size, such as the first, is not reused.
+        var isReusable = segment.Size == options.SegmentBytes && segment.File.IsAtPath;
         var closed = segment.Release();
-        if (closed && _spare is null && segment.Size == options.SegmentBytes)
+        if (closed && _spare is null && isReusable)
         {
             disk.Rename(segment.File.Path, _sparePath);
             disk.SyncFolder(folder); // Before reuse: the old name must never refer to a new header.
@@ -115,9 +116,15 @@ internal sealed class SegmentFactory(
 
     private IDiskFile TakeSpare()
     {
-        var spare = _spare;
+        var spare = _spare?.GetAwaiter().GetResult();
         _spare = null;
-        return spare is null ? Prepare(options.SegmentBytes, zeroed: true) : spare.GetAwaiter().GetResult();
+        if (spare is { IsAtPath: true })
+        {
+            return spare;
+        }
+
+        spare?.Dispose();
+        return Prepare(options.SegmentBytes, zeroed: true);
     }
 
     private IDiskFile PrepareOrReport(bool zeroed)

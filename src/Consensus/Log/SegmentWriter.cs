@@ -188,7 +188,7 @@ internal sealed class SegmentWriter
     }
 
     /// <summary>Syncs the full segment, and continues in a new one with space for at least so many bytes.</summary>
-    private void Roll(int size)
+    public Segment Roll(int size)
     {
         Flush();
         _active.File.Sync();
@@ -196,6 +196,7 @@ internal sealed class SegmentWriter
         _active = _factory.Create(_active, _lastIndex, _lastTerm, _end, size);
         _end = _synced = _startOffset = SegmentHeader.RecordsBegin;
         _syncs = 0;
+        return _active;
     }
 
     /// <summary>Writes the buffered records to the file, without syncing it.</summary>

@@ -109,6 +109,7 @@ public sealed partial class SegmentedLog
                 }
 
                 WriteBatch();
+                RollIfRequested();
                 _takenProbe?.SetResult();
                 RemoveDropped();
             }
@@ -351,6 +352,7 @@ public sealed partial class SegmentedLog
             segment.Release();
         }
 
+        _directory?.Dispose();
         _stopped.SetResult();
     }
 

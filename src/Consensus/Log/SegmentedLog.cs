@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Log;
 
@@ -10,7 +11,8 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </summary>
 /// <remarks>
 /// This part opens the log, and appends and truncates in memory. SegmentedLog.Writing.cs has the writer thread,
-/// SegmentedLog.Reading.cs the reads, and SegmentedLog.Reset.cs the reset after a snapshot.
+/// SegmentedLog.Reading.cs the reads, SegmentedLog.Reset.cs the reset after a snapshot, and SegmentedLog.Loss.cs the
+/// handling of files that disappear.
 /// </remarks>
 public sealed partial class SegmentedLog : IRaftLog
 {
@@ -40,15 +42,18 @@ public sealed partial class SegmentedLog : IRaftLog
         SegmentFactory factory,
         SegmentWriter writer,
         SegmentedLogOptions options,
-        Action<int, string> fatal
+        Action<int, string> fatal,
+        PinnedDirectory? directory
     )
     {
+        _directory = directory;
         _options = options;
         _fatal = fatal;
         _factory = factory;
         _writer = writer;
         _index = recovered.Index;
         _terms = recovered.Terms;
+        ConfigurationsAtStart = recovered.Configurations;
 
         // The floor is the index before the first entry, whose term is still known.
         _firstIndex = _terms.Floor + 1;
@@ -65,6 +70,9 @@ public sealed partial class SegmentedLog : IRaftLog
 
     /// <summary>The index up to which the log is on disk.</summary>
     public long SyncedIndex => Volatile.Read(ref _syncedIndex);
+
+    /// <inheritdoc cref="LogRecovery.Configurations"/>
+    internal IReadOnlyList<(long Index, long Term)> ConfigurationsAtStart { get; }
 
     /// <summary>Opens the log in <paramref name="folder"/>, or creates one there. Reads and checks all of it.</summary>
     /// <param name="folder">
@@ -225,9 +233,12 @@ public sealed partial class SegmentedLog : IRaftLog
     )
     {
         options.Check();
+        PinnedDirectory? directory = null;
         try
         {
             disk.CreateFolder(folder);
+            directory = disk.Pin(folder);
+            folder = directory?.Path ?? folder;
 
             // An earlier process's last renames and deletions may be in the page cache only, and this one depends on
             // them.
@@ -247,12 +258,13 @@ public sealed partial class SegmentedLog : IRaftLog
             }
 
             var writer = LogOpening.Prepare(disk, folder, recovered, factory, options, mayBeGone);
-            log = new SegmentedLog(recovered, factory, writer, options, fatal);
+            log = new SegmentedLog(recovered, factory, writer, options, fatal, directory);
             log._thread.Start();
             return log;
         }
         catch (Exception thrown) when (thrown is DiskException or LogDamageException)
         {
+            directory?.Dispose();
             throw LogFaults.Stop(fatal, thrown);
         }
     }

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </summary>
 public sealed class VoteStore : IVoteStore
 {
-    private readonly IDiskFile _file;
+    private IDiskFile _file;
     private readonly Action<int, string> _fatal;
     private readonly Lock _gate = new();
     private LogFailedException? _failure;
@@ -87,6 +87,27 @@ public sealed class VoteStore : IVoteStore
     /// <summary>Closes the file. Nothing is left to write.</summary>
     public void Dispose() => _file.Dispose();
 
+    /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    internal bool Restore(IDisk disk, string folder)
+    {
+        lock (_gate)
+        {
+            var vote = _saved.Vote;
+            var (first, second) = VoteFile.ReadCopies(_file);
+            if (_file.IsAtPath && first?.Sequence == vote.Sequence && second?.Sequence == vote.Sequence)
+            {
+                return false;
+            }
+
+            var lost = _file;
+            _file = Create(disk, folder, vote);
+            lost.Dispose();
+            disk.SyncFolder(folder);
+            return true;
+        }
+    }
+
     internal static VoteStore Open(string folder, Action<int, string> fatal, IDisk disk)
     {
         try
@@ -95,7 +116,8 @@ public sealed class VoteStore : IVoteStore
             if (!disk.List(folder).Contains(LogFolder.Vote))
             {
                 RequireEmptyLog(disk, folder);
-                Create(disk, folder);
+                Create(disk, folder, vote: default).Dispose();
+                disk.SyncFolder(folder);
             }
 
             var store = new VoteStore(disk.Open(Path.Combine(folder, LogFolder.Vote), DiskOpen.ReadWrite), fatal);
@@ -108,17 +130,22 @@ public sealed class VoteStore : IVoteStore
         }
     }
 
-    /// <summary>Creates the file with term 0 and no vote. The rename makes it appear complete or not at all.</summary>
-    private static void Create(IDisk disk, string folder)
+    /// <summary>Creates the file. The rename makes it appear complete or not at all.</summary>
+    private static IDiskFile Create(IDisk disk, string folder, in Vote vote)
     {
-        using (var file = disk.Open(Path.Combine(folder, LogFolder.NewVote), DiskOpen.Create))
+        var file = disk.Open(Path.Combine(folder, LogFolder.NewVote), DiskOpen.Create);
+        try
         {
-            WriteCopy(file, vote: default, offset: 0);
-            WriteCopy(file, vote: default, VoteFile.SecondCopyOffset);
+            WriteCopy(file, vote, offset: 0);
+            WriteCopy(file, vote, VoteFile.SecondCopyOffset);
+            file.Rename(Path.Combine(folder, LogFolder.Vote));
+            return file;
         }
-
-        disk.Rename(Path.Combine(folder, LogFolder.NewVote), Path.Combine(folder, LogFolder.Vote));
-        disk.SyncFolder(folder);
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
     }
 
     private static void RequireEmptyLog(IDisk disk, string folder)

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
@@ -12,7 +11,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </summary>
 /// <param name="firstHeld">Given the first entry that this node keeps, returns the first that any member holds.</param>
 internal sealed partial class LogCompactor(
-    IStateMachine machine,
+    RowStore machine,
     IRaftLog log,
     CommitMarker commitMarker,
     ConfigurationStore configurations,
@@ -104,13 +103,34 @@ internal sealed partial class LogCompactor(
 
         // Entries that are not in the flushed rows stay. A tail stays for absent followers, unless the disk is low.
         var firstOfTail = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
-        _keptAnyway = Math.Min(persisted.Index + 1, firstOfTail);
+        var kept = Math.Min(persisted.Index + 1, firstOfTail);
+        if (kept <= log.FirstIndex || AreRowsStored())
+        {
+            _keptAnyway = kept;
+        }
+
         Truncate();
         _snapshotIndex = persisted.Index;
         _snapshotAt = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
         var first = Math.Max(_droppedBefore, log.FirstIndex);
         Log.Taken(logger, persisted.Index, persisted.Revision, first, log.LastIndex);
+    }
+
+    /// <summary>Whether the next start would find the flushed rows. If not, the log has their only copy.</summary>
+    private bool AreRowsStored()
+    {
+        try
+        {
+            machine.VerifyPersisted();
+            return true;
+        }
+        catch (StorageException failed)
+        {
+            options.Measures.Damage = failed.Message;
+            Log.Kept(logger, failed.Message);
+            return false;
+        }
     }
 
     private void Truncate()
@@ -133,5 +153,12 @@ internal sealed partial class LogCompactor(
             "took a snapshot at entry {Index}, revision {Revision}; the log keeps entries {First} to {Last}"
         )]
         public static partial void Taken(ILogger logger, long index, long revision, long first, long last);
+
+        [LoggerMessage(
+            1248,
+            LogLevel.Error,
+            "does not truncate its log, because the flushed rows can't be read: {Reason}"
+        )]
+        public static partial void Kept(ILogger logger, string reason);
     }
 }

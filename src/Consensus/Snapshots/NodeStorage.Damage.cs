@@ -5,8 +5,31 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 // NodeStorage is all that a node stores on disk. This part handles damage that is found while the node runs.
-public sealed partial class NodeStorage
+public sealed partial class NodeStorage : ILoggedStore
 {
+    SegmentedLog ILoggedStore.Log => _log;
+
+    string ILoggedStore.RowsPath => Folders.Current;
+
+    // Rows that a snapshot has replaced may be removed while they are still open.
+    bool ILoggedStore.AreRowsDisplaced => Rows.DisplacedFolder == Folders.Current;
+
+    void ILoggedStore.VerifyPersisted() => Rows.VerifyPersisted();
+
+    void ILoggedStore.Flush() => Rows.Flush();
+
+    void ILoggedStore.DropLogThrough(long index)
+    {
+        // While a snapshot is being installed, the rows do not continue this log.
+        var persisted = Rows.Persisted;
+        if (persisted.Index >= index && _log.TermAt(persisted.Index) == persisted.Term)
+        {
+            Rows.VerifyPersisted();
+            Configurations.BeforeCompaction(_log, index);
+            _log.DropBefore(index + 1);
+        }
+    }
+
     /// <summary>Records that the rows are damaged, so that the next start replaces them.</summary>
     /// <returns>The message with which to exit.</returns>
     public string RecordDamage(string reason)
@@ -38,23 +61,23 @@ public sealed partial class NodeStorage
         return $"{reason}; the next start rebuilds this node from {from}";
     }
 
-    /// <summary>Checks the small files without which no start succeeds, and writes damaged ones from memory.</summary>
-    internal void RewriteDamagedSmallFiles(Action<string> warn)
+    /// <summary>Compares the small files that a start needs with memory, and writes those again that differ.</summary>
+    /// <param name="restored">Called with the name of each such file.</param>
+    internal void RestoreSmallFiles(Action<string> restored)
     {
-        Check(() => StorePointer.Read(LocalDisk.Instance, Folders.Data), Folders.RewritePointer);
-        Check(() => ConfigurationStore.Open(LocalDisk.Instance, Folders.Data, FailStop.Now), Configurations.Rewrite);
-
-        void Check(Action read, Action rewrite)
+        if (_votes.Restore(LocalDisk.Instance, _log.Location.Path))
         {
-            try
-            {
-                read();
-            }
-            catch (LogDamageException damaged)
-            {
-                rewrite();
-                warn(damaged.Message);
-            }
+            restored(Path.Combine(LogFolder.Name, LogFolder.Vote));
+        }
+
+        if (Folders.RestorePointer())
+        {
+            restored(StorePointer.FileName);
+        }
+
+        if (Configurations.Restore())
+        {
+            restored(ConfigurationStore.FileName);
         }
     }
 

@@ -163,7 +163,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                     var aside = folders.SetAside(logFolder, end);
                     warn?.Invoke(
                         $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; "
-                            + $"what its log was is in {aside}"
+                            + $"what its log was is in {PinnedDirectory.Describe(aside)}"
                     );
                 }
 
@@ -267,6 +267,9 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         else if (isRebuildRequested && hasOthers)
         {
             folders.BeginRebuild("an operator asked for it");
+
+            // The other nodes also replace a list of members that was lost.
+            new ConfigurationMarker(LocalDisk.Instance, data).Write(index: 0);
         }
         else if (folders.LacksLog)
         {
@@ -288,199 +291,5 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
             folders.EndWithoutLog();
             warn?.Invoke("has its log again, which was gone at an earlier start, and counts as before");
         }
-    }
-
-    /// <summary>
-    /// Makes one attempt to open the stores. With <paramref name="mayRebuild"/>, damage throws a <see
-    /// cref="DamageException"/> instead of ending the process.
-    /// </summary>
-    private static async Task<NodeStorage> OpenStoresAsync(
-        StoreFolders folders,
-        ConfigurationStore configurations,
-        string logFolder,
-        SegmentedLogOptions options,
-        Action<int, string> stop,
-        bool mayRebuild
-    )
-    {
-        var votes = VoteStore.Open(logFolder, stop);
-        RowStore? rows = null;
-        SegmentedLog? log = null;
-        try
-        {
-            // Open the rows and the log in parallel: both wait for the disk, and neither needs the other.
-            var opening = Task.Run(() => OpenRows(folders.Current, mayRebuild));
-            try
-            {
-                log = OpenLog(
-                    logFolder,
-                    options,
-                    configurations,
-                    stop,
-                    mayRebuild,
-                    mayBeGone: folders.Pointer.IsRebuilding
-                );
-            }
-            finally
-            {
-                // Even if the log has failed, so that the handler below can close the rows.
-                rows = await opening;
-            }
-
-            await ReconcileAsync(folders, rows, log, stop, mayRebuild);
-            var data = Path.GetDirectoryName(logFolder)!;
-            var commitMarker = new CommitMarker(LocalDisk.Instance, data);
-            return new NodeStorage(folders, configurations, rows, votes, log)
-            {
-                FirstWrite = new FirstWrite(LocalDisk.Instance, data, log),
-                CommitMarker = commitMarker,
-                CommittedBeforeStart = commitMarker.Read(log),
-            };
-        }
-        catch
-        {
-            votes.Dispose();
-            try
-            {
-                rows?.Dispose();
-            }
-            catch (StorageException)
-            {
-                // The first exception decides what happens next.
-            }
-
-            if (log is not null)
-            {
-                await log.DisposeAsync();
-            }
-
-            throw;
-        }
-    }
-
-    private static RowStore OpenRows(string folder, bool mayRebuild)
-    {
-        try
-        {
-            return RowStore.Open(folder);
-        }
-        catch (StorageException damaged) when (mayRebuild && damaged.Fault == StorageFault.Corrupt)
-        {
-            throw new DamageException(damaged.Message);
-        }
-    }
-
-    /// <summary>
-    /// Opens the log. A node that has voted once had a log, so a missing one is damage, unless
-    /// <paramref name="mayBeGone"/> says that the loss is known already.
-    /// </summary>
-    private static SegmentedLog OpenLog(
-        string folder,
-        SegmentedLogOptions options,
-        ConfigurationStore configurations,
-        Action<int, string> stop,
-        bool mayRebuild,
-        bool mayBeGone
-    )
-    {
-        // The log keeps the callback, and reports its failures to it for as long as it is open. If the callback
-        // returns, the log throws LogFailedException.
-        var opened = false;
-        string? damage = null;
-        try
-        {
-            var log = SegmentedLog.Open(
-                folder,
-                options,
-                (code, message) =>
-                {
-                    // Damage that is found while opening leads to a rebuild. Any other failure ends the process.
-                    if (mayRebuild && !Volatile.Read(ref opened) && code == ExitCode.Corrupt)
-                    {
-                        damage = message;
-                    }
-                    else
-                    {
-                        var heals = Volatile.Read(ref opened) && code == ExitCode.Corrupt && HasOthers(configurations);
-                        stop(code, heals ? Healed(message) : message);
-                    }
-                },
-                mayBeGone
-            );
-            Volatile.Write(ref opened, true);
-            return log;
-        }
-        catch (LogFailedException) when (damage is not null)
-        {
-            throw new DamageException(damage);
-        }
-    }
-
-    /// <summary>
-    /// Checks that the rows and the log belong together, and finishes a snapshot installation that a crash interrupted.
-    /// </summary>
-    private static async Task ReconcileAsync(
-        StoreFolders folders,
-        RowStore rows,
-        SegmentedLog log,
-        Action<int, string> stop,
-        bool mayRebuild
-    )
-    {
-        // The log was lost and the rows were not, so the new log continues after the rows.
-        if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < rows.Applied.Index)
-        {
-            await log.ResetAsync(rows.Applied.Index, rows.Applied.Term);
-        }
-
-        // A snapshot was installed, and a crash came before the log was reset to continue after it.
-        if (folders.Pointer.IsLogBehind(log))
-        {
-            await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term);
-        }
-
-        if (FindMismatch(rows.Applied, log) is not { } mismatch)
-        {
-            return;
-        }
-
-        var error = $"{folders.Current}: {mismatch}";
-        if (mayRebuild)
-        {
-            throw new DamageException(error) { TrustsLog = false };
-        }
-
-        stop(ExitCode.Corrupt, error);
-        throw new LogFailedException(ExitCode.Corrupt, error);
-    }
-
-    /// <summary>Checks that the last applied entry is in the log, or directly before its first entry.</summary>
-    /// <returns>Why the rows and the log don't belong together; null if they do.</returns>
-    private static string? FindMismatch(AppliedPosition applied, SegmentedLog log)
-    {
-        var logLacksEntry =
-            applied.Index > log.LastIndex
-            || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term);
-        if (logLacksEntry)
-        {
-            return $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, "
-                + $"which ends at entry {log.LastIndex}, "
-                + "does not have it: one of the two is not this node's, or lost its end";
-        }
-
-        if (applied.Index < log.FirstIndex - 1)
-        {
-            return $"the rows stand at entry {applied.Index}, "
-                + $"and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
-        }
-
-        return null;
-    }
-
-    /// <summary>The local data is damaged, and can be rebuilt from the other nodes.</summary>
-    private sealed class DamageException(string message) : Exception(message)
-    {
-        /// <summary>False if the log may be an old copy, or another node's.</summary>
-        public bool TrustsLog { get; init; } = true;
     }
 }

@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <summary>
 /// Manages the row folders in a node's data folder: the one in use, the one that receives a snapshot, and the copies
 /// that are being sent. It also records the phase of a rebuild in the <see cref="StorePointer"/>. A folder that no
-/// pointer names was left by a crash, and is removed at the next start.
+/// pointer names was left by a crash, and is removed by the next start that succeeds.
 /// </summary>
 /// <remarks>
 /// A data folder may look like this. The pointer is the small file that names the folder in use.
@@ -79,7 +79,10 @@ internal sealed class StoreFolders
     /// <summary>The snapshot that is being received, or was when the last process ended; null for none.</summary>
     public IncomingSnapshot? Incoming { get; private set; }
 
-    /// <summary>Reads what a data folder has, and removes what no run can use any more.</summary>
+    /// <summary>
+    /// Reads what a data directory has, and removes temporary files. Rows stay until <see cref="CleanRows"/>, because
+    /// only the log can show that the pointer is current.
+    /// </summary>
     /// <exception cref="LogDamageException">The pointer is damaged.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static StoreFolders Open(IDisk disk, string data)
@@ -102,7 +105,6 @@ internal sealed class StoreFolders
             disk.Delete(Path.Combine(data, IncomingName));
         }
 
-        folders.CleanRows();
         foreach (var copy in folders.FoldersStartingWith(CopyPrefix))
         {
             disk.DeleteFolder(Path.Combine(data, copy));
@@ -212,8 +214,14 @@ internal sealed class StoreFolders
         CleanRows();
     }
 
-    /// <summary>Replaces a damaged file by the pointer in memory.</summary>
-    public void RewritePointer() => UpdatePointer(pointer => pointer);
+    /// <inheritdoc cref="StorePointer.Restore"/>
+    public bool RestorePointer()
+    {
+        lock (_pointerLock)
+        {
+            return Pointer.Restore(_disk, _data);
+        }
+    }
 
     /// <summary>
     /// Starts a rebuild after damage was found. The node counts as empty until it has caught up. Logs that were set

@@ -101,6 +101,11 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     /// <exception cref="DiskException">The disk failed. The file may have the old or the new pointer.</exception>
     public void Write(IDisk disk, string data) => SmallFile.Replace(disk, Path.Combine(data, FileName), Encode());
 
+    /// <summary>Writes the file again if it does not have this pointer, and returns whether it did.</summary>
+    public bool Restore(IDisk disk, string data) =>
+        (this != First || disk.List(data).Contains(FileName))
+        && SmallFile.Restore(disk, Path.Combine(data, FileName), Encode());
+
     private byte[] Encode()
     {
         var folder = Encoding.UTF8.GetBytes(Folder);

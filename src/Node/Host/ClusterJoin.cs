@@ -96,7 +96,7 @@ internal static partial class ClusterJoin
                 switch (reply)
                 {
                     case MembersReply.Done { Members: var members } when IsSettled(members, options):
-                        NodeStorage.Join(folder.Path, members.ToConfiguration());
+                        NodeStorage.Join(folder.Pinned.Path, members.ToConfiguration());
                         return null;
                     case MembersReply.Rejected rejected:
                         return FaultOf(rejected, options);
@@ -269,7 +269,7 @@ internal static partial class ClusterJoin
         }
 
         // Write the identity last. It makes the folder this node's, so the members must be stored by then.
-        NodeStorage.Join(folder.Path, members.ToConfiguration());
+        NodeStorage.Join(folder.Pinned.Path, members.ToConfiguration());
         return folder.Claim(identity, options.Specified);
     }
 

@@ -53,13 +53,13 @@ internal sealed partial class NodeHost(
     /// <returns>Why it could not start or continue; null after a clean stop.</returns>
     public async Task<StartFault?> RunAsync()
     {
-        using var audit = AuditLog.Of(options, folder.Path, time);
+        using var audit = AuditLog.Of(options, options.Data, time);
         // Write the audit line while the log and the rows are opened, so that it does not delay startup.
         var startRecorded = Task.Run(() => RecordStartAsync(audit));
         try
         {
             await using var storage = await NodeStorage.OpenAsync(
-                folder.Path,
+                options.Data,
                 options.Members,
                 options.Rebuild,
                 ConsensusOptionsOf(options).SegmentBytes,
@@ -101,10 +101,10 @@ internal sealed partial class NodeHost(
             options.Security.Certificates?.SetSelf(options.Self);
             await using var space = new NodeSpace(
                 options.Node,
-                folder.Path,
+                options.Data,
                 () => storage.RowsFolder,
                 options.DiskReserve,
-                new FolderVolume(folder.Path),
+                new FolderVolume(options.Data),
                 time,
                 logging.CreateLogger("RaftCluster.Node.Space")
             );
@@ -123,7 +123,6 @@ internal sealed partial class NodeHost(
                     Measures = diagnosis.Metrics.Consensus,
                     OnDiskWait = ProcessTuning.SetMinThreads,
                     ScrubInterval = options.ScrubInterval,
-                    LeaderlessFolders = ReplicaFiles.FoldersIn(Path.Combine(folder.Path, LocalReplica.FolderName)),
                 },
                 storage,
                 logging,
@@ -163,6 +162,15 @@ internal sealed partial class NodeHost(
             );
             await using var leaderless = CreateLeaderlessNode(store, space, consensus, connections);
             consensus.WatchOtherWrites(() => leaderless.IsWriting || audit.IsWriting);
+            consensus.ScrubAlso(() => leaderless.Files);
+            await using var files = new FileWatch(
+                folder,
+                storage,
+                () => leaderless.Files,
+                diagnosis.Metrics.Consensus,
+                time,
+                log
+            );
             await using var peers = await PeerListener.StartAsync(
                 options.PeerEndPoint,
                 consensus.ServePeerAsync,
@@ -276,7 +284,7 @@ internal sealed partial class NodeHost(
         NodeConnections connections
     ) =>
         new LeaderlessNode(
-            LeaderlessOptions.Of(options, folder.Path, space) with
+            LeaderlessOptions.Of(options, options.Data, space) with
             {
                 RecordMemory = connections.Budgets.LeaderlessRecords,
                 QueueMemory = connections.Budgets.ReplicaQueues,
@@ -296,8 +304,8 @@ internal sealed partial class NodeHost(
             ? new BackupScheduler(
                 backups,
                 backupStore,
-                ScheduledBackups.ScheduleOf(options, folder.Path),
-                folder.Path,
+                ScheduledBackups.ScheduleOf(options, options.Data),
+                options.Data,
                 consensus,
                 audit,
                 consensus.Clock,

@@ -108,7 +108,10 @@ internal static partial class NodeProcess
                 if (fault is null && !wasStoppedWhileJoining)
                 {
                     fault = await new NodeHost(
-                        WithIdentity(options, folder.Identity),
+                        WithIdentity(options, folder.Identity) with
+                        {
+                            Data = folder.Pinned.Path,
+                        },
                         folder,
                         backupStore,
                         diagnosis,

@@ -82,7 +82,6 @@ internal sealed unsafe partial class Database
 
     public CompactionDebt Debt { get; }
 
-    /// <summary>For tests that take control of the compactions.</summary>
     public RocksFolder Rocks => _rocks;
 
     /// <summary>
@@ -373,7 +372,8 @@ internal sealed unsafe partial class Database
         // Every RocksDB store has a file CURRENT.
         if (!File.Exists(Path.Combine(folder, "CURRENT")))
         {
-            if (mode == OpenMode.OpenOrCreate)
+            // A new store would delete the table files that it finds.
+            if (mode == OpenMode.OpenOrCreate && !StoreProbe.HasTables(folder))
             {
                 return [.. Enum.GetValues<Family>()];
             }

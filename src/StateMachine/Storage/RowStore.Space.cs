@@ -28,8 +28,6 @@ public sealed partial class RowStore
     /// <summary>Whether no cleared range has rows left to move into the history.</summary>
     public bool IsSettled => !_instance.Cleared.Any;
 
-    public long BackupIndex => Volatile.Read(ref _instance).BackupIndex;
-
     public bool HasCompactionDebt => OnDatabase(static database => database.Debt.IsHigh);
 
     /// <inheritdoc cref="Database.Rocks"/>

@@ -78,6 +78,8 @@ public sealed partial class RowStore : IStateMachine
     /// </summary>
     public long AccessIndex => Volatile.Read(ref _accessIndex);
 
+    public long BackupIndex => Volatile.Read(ref _instance).BackupIndex;
+
     public bool HasHomes => Volatile.Read(ref _instance).Application.HasHomes;
 
     public int IndexCountOf(string table) => Volatile.Read(ref _instance).Application.IndexCountOf(table);
@@ -275,6 +277,23 @@ public sealed partial class RowStore : IStateMachine
             throw;
         }
     }
+
+    /// <summary>The path of the open store, if it no longer leads there; otherwise null.</summary>
+    public string? DisplacedFolder =>
+        OnDatabase(static database => database.Rocks.Directory!.State == PathState.Same ? null : database.Folder);
+
+    /// <summary>Checks that the next start would find all that was flushed.</summary>
+    /// <exception cref="StorageException">It would not.</exception>
+    public void VerifyPersisted() =>
+        OnDatabase(database =>
+        {
+            StoreProbe.RequireFlushed(
+                database.Folder,
+                Persisted.Index,
+                static folder => StoreProbe.PositionOfRows(folder).Index
+            );
+            return true;
+        });
 
     public long UnflushedBytes => OnDatabase(static database => database.MemtableBytes());
 

@@ -25,11 +25,11 @@ public enum StorageFault
 public sealed class StorageException : Exception
 {
     public StorageException(string folder, StorageFault fault, string reason, Exception? cause = null)
-        : base($"store in {folder}: {reason}", cause)
+        : base(PinnedDirectory.Describe($"store in {folder}: {reason}"), cause)
     {
         Folder = folder;
         Fault = fault;
-        Reason = reason;
+        Reason = PinnedDirectory.Describe(reason);
     }
 
     public string Folder { get; }

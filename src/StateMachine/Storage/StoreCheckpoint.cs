@@ -125,7 +125,10 @@ internal static class StoreCheckpoint
     private static bool HasHardLinks(Database database, string folder)
     {
         Directory.CreateDirectory(folder);
-        var isLinked = HardLink.TryCreate(Path.Combine(database.Folder, "CURRENT"), Path.Combine(folder, "CURRENT"));
+        var isLinked = HardLink.TryCreate(
+            Path.Combine(database.Rocks.Directory!.Path, "CURRENT"),
+            Path.Combine(folder, "CURRENT")
+        );
         Directory.Delete(folder, recursive: true);
         return isLinked || OperatingSystem.IsWindows();
     }

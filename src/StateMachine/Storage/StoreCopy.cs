@@ -37,7 +37,7 @@ internal static unsafe class StoreCopy
             Directory.CreateDirectory(folder);
             foreach (var (name, length) in files.Where(file => file.Name != "CURRENT" && file.Length > 0))
             {
-                CopyStart(Path.Combine(database.Folder, name), Path.Combine(folder, name), length);
+                CopyStart(Path.Combine(database.Rocks.Directory!.Path, name), Path.Combine(folder, name), length);
             }
 
             // The store's own CURRENT may name a newer manifest by now.

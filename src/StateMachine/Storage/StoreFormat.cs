@@ -190,15 +190,13 @@ internal static class StoreFormat
             throw new StorageException(folder, StorageFault.Corrupt, "an entry is partly written");
         }
 
-        if (format[0] > Current)
-        {
-            throw new StorageException(
-                folder,
-                StorageFault.NewerFormat,
-                $"its format is {format[0]}, this version knows up to {Current}: a newer version wrote it"
-            );
-        }
-
-        return format[0];
+        return format[0] > Current ? throw NewerFormatError(folder, format[0]) : format[0];
     }
+
+    public static StorageException NewerFormatError(string folder, byte format) =>
+        new(
+            folder,
+            StorageFault.NewerFormat,
+            $"its format is {format}, this version knows up to {Current}: a newer version wrote it"
+        );
 }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
@@ -15,9 +16,11 @@ internal sealed class DiskException : IOException
 
     public DiskException(string operation, string path, long? offset, int error, string text)
         : base(
-            offset is { } at
-                ? $"{operation} of {path} at offset {at} failed: {text}"
-                : $"{operation} of {path} failed: {text}"
+            PinnedDirectory.Describe(
+                offset is { } at
+                    ? $"{operation} of {path} at offset {at} failed: {text}"
+                    : $"{operation} of {path} failed: {text}"
+            )
         )
     {
         IsFull = OperatingSystem.IsWindows()

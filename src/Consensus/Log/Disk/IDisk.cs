@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Storage;
+
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
 internal enum DiskOpen
@@ -32,6 +34,9 @@ internal interface IDisk
     /// </summary>
     void CreateFolder(string folder);
 
+    /// <summary>Opens a directory, so that no mount or rename redirects its files; null on a simulated disk.</summary>
+    PinnedDirectory? Pin(string folder) => null;
+
     /// <summary>Opens a file. A new one is durable only after <see cref="SyncFolder"/>.</summary>
     IDiskFile Open(string path, DiskOpen openMode);
 
@@ -51,6 +56,9 @@ internal interface IDiskFile : IDisposable
 {
     /// <summary>Where it is now: follows <see cref="Rename"/>.</summary>
     string Path { get; }
+
+    /// <summary>Whether <see cref="Path"/> still leads to this file.</summary>
+    bool IsAtPath => true;
 
     /// <summary>Its length in bytes.</summary>
     long Length { get; }

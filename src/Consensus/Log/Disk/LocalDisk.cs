@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
@@ -60,6 +61,8 @@ internal sealed class LocalDisk : IDisk
             SyncFolder(parent);
         }
     }
+
+    public PinnedDirectory Pin(string folder) => Guard("opening", folder, () => new PinnedDirectory(folder));
 
     public IDiskFile Open(string path, DiskOpen openMode)
     {

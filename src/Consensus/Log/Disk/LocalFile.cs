@@ -1,11 +1,14 @@
 using Microsoft.Win32.SafeHandles;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Log.Disk;
 
 internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
 {
     public string Path { get; private set; } = path;
+
+    public bool IsAtPath => OpenPath.StateOf(Path, handle) == PathState.Same;
 
     public long Length => LocalDisk.Guard("measuring", Path, () => RandomAccess.GetLength(handle));
 

@@ -25,6 +25,19 @@ internal static class SmallFile
         disk.SyncFolder(Path.GetDirectoryName(path)!);
     }
 
+    /// <summary>Writes a file again if it is missing or has other content, and returns whether it did.</summary>
+    /// <exception cref="DiskException">The disk failed.</exception>
+    public static bool Restore(IDisk disk, string path, ReadOnlySpan<byte> content)
+    {
+        if (content.SequenceEqual(Read(disk, path)))
+        {
+            return false;
+        }
+
+        Replace(disk, path, content);
+        return true;
+    }
+
     /// <summary>All of a file; null when there is none.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static byte[]? Read(IDisk disk, string path)

@@ -5,6 +5,7 @@ using System.Text.Json;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Core.Auditing;
 
@@ -21,7 +22,7 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), maxSize);
     private readonly SemaphoreSlim _writeLock = new(1, 1);
 
-    public string Path => _file.Path;
+    public string Path => PinnedDirectory.Describe(_file.Path);
 
     /// <summary>Whether a line waits for the disk.</summary>
     public bool IsWriting => _writeLock.CurrentCount == 0;

@@ -2,6 +2,7 @@ using System.Globalization;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -21,16 +22,22 @@ public sealed class DataFolder : IDisposable
 
     private NodeIdentity? _identity;
 
-    private DataFolder(string path, FileStream lockFile, NodeIdentity? identity)
+    // The content of the identity file, once the directory is claimed.
+    private byte[] _identityFile = [];
+
+    private DataFolder(PinnedDirectory pinned, FileStream lockFile, NodeIdentity? identity)
     {
-        Path = path;
+        Pinned = pinned;
         _lock = lockFile;
         _identity = identity;
-        WasLeftOpen = File.Exists(System.IO.Path.Combine(path, PidFileName));
+        WasLeftOpen = File.Exists(PathOf(PidFileName));
     }
 
     /// <summary>The folder, as a full path.</summary>
-    public string Path { get; }
+    public string Path => Pinned.Name;
+
+    /// <summary>The directory that was locked. A running node reaches its files only through this.</summary>
+    public PinnedDirectory Pinned { get; }
 
     /// <summary>
     /// Whether a node has crashed in it, and its log may not have been applied since. Until this is cleared, the pid
@@ -56,23 +63,25 @@ public sealed class DataFolder : IDisposable
     {
         folder = null;
         FileStream? lockFile = null;
+        PinnedDirectory? pinned = null;
         try
         {
             path = System.IO.Path.GetFullPath(path);
             var isOpenToOthers = CreateAndRestrict(path);
-            lockFile = Lock(path);
+            pinned = new PinnedDirectory(path);
+            lockFile = pinned.TryLock() ? Lock(pinned.Path) : null;
             if (lockFile is null)
             {
                 return Fault(path, $"is in use by {DescribeLockHolder(path)}");
             }
 
-            if (ReadIdentity(path, out var identity) is { } fault)
+            if (ReadIdentity(pinned.Path, out var identity) is { } fault)
             {
                 return fault;
             }
 
-            folder = new DataFolder(path, lockFile, identity) { IsOpenToOthers = isOpenToOthers };
-            lockFile = null; // The folder owns the lock now, so the finally block must not release it.
+            folder = new DataFolder(pinned, lockFile, identity) { IsOpenToOthers = isOpenToOthers };
+            (lockFile, pinned) = (null, null); // The folder owns both now, so the finally block must not release them.
             return null;
         }
         catch (Exception unusable)
@@ -83,6 +92,7 @@ public sealed class DataFolder : IDisposable
         finally
         {
             lockFile?.Dispose();
+            pinned?.Dispose();
         }
     }
 
@@ -97,7 +107,7 @@ public sealed class DataFolder : IDisposable
         {
             if (_identity is null)
             {
-                SmallFile.Replace(LocalDisk.Instance, System.IO.Path.Combine(Path, IdentityName), identity.ToJson());
+                SmallFile.Replace(LocalDisk.Instance, PathOf(IdentityName), identity.ToJson());
                 _identity = identity;
             }
             else if (identity.ConflictWith(_identity, specified) is { } conflict)
@@ -109,11 +119,10 @@ public sealed class DataFolder : IDisposable
                 return Fault(Path, "is half recovered, because 'raftctl recover' was interrupted: run it again");
             }
 
+            _identityFile = File.ReadAllBytes(PathOf(IdentityName));
+
             // Write the pid last, so that a rejected folder stays unchanged.
-            File.WriteAllText(
-                System.IO.Path.Combine(Path, PidFileName),
-                Environment.ProcessId.ToString(CultureInfo.InvariantCulture)
-            );
+            File.WriteAllText(PathOf(PidFileName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
             return null;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
@@ -121,6 +130,9 @@ public sealed class DataFolder : IDisposable
             return Fault(Path, $"can't be used: {OneLine.Of(unusable)}");
         }
     }
+
+    /// <summary>Writes the identity file again if it has changed since the claim, and returns whether it did.</summary>
+    internal bool RestoreIdentity() => SmallFile.Restore(LocalDisk.Instance, PathOf(IdentityName), _identityFile);
 
     /// <summary>Where the recovery that began an epoch keeps the files that it has changed.</summary>
     internal static string OriginalsOf(string path, int epoch) =>
@@ -163,7 +175,7 @@ public sealed class DataFolder : IDisposable
     {
         try
         {
-            File.WriteAllBytes(System.IO.Path.Combine(Path, "probe"), "writable\n"u8);
+            File.WriteAllBytes(PathOf("probe"), "writable\n"u8);
             return null;
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
@@ -179,7 +191,7 @@ public sealed class DataFolder : IDisposable
         {
             if (!WasLeftOpen)
             {
-                File.Delete(System.IO.Path.Combine(Path, PidFileName));
+                File.Delete(PathOf(PidFileName));
             }
         }
         catch (Exception left) when (left is IOException or UnauthorizedAccessException)
@@ -188,7 +200,10 @@ public sealed class DataFolder : IDisposable
         }
 
         _lock.Dispose();
+        Pinned.Dispose();
     }
+
+    private string PathOf(string file) => System.IO.Path.Combine(Pinned.Path, file);
 
     /// <summary>Creates the folder if necessary, and restricts it to its owner.</summary>
     /// <returns>Whether restricting it has failed, so that other users can still enter it.</returns>
@@ -222,7 +237,7 @@ public sealed class DataFolder : IDisposable
         }
 
         identity = NodeIdentity.Read(File.ReadAllBytes(file));
-        return identity is null ? Fault(path, $"has a damaged {IdentityName}") : null;
+        return identity?.IsMalformed() != false ? Fault(path, $"has a damaged {IdentityName}") : null;
     }
 
     /// <returns>Null when another process holds it.</returns>
@@ -269,5 +284,6 @@ public sealed class DataFolder : IDisposable
         }
     }
 
-    private static StartFault Fault(string path, string what) => new(ExitCode.DataFolder, $"data folder {path} {what}");
+    private static StartFault Fault(string path, string what) =>
+        new(ExitCode.DataFolder, $"data folder {PinnedDirectory.Describe(path)} {what}");
 }

@@ -88,6 +88,23 @@ public sealed record NodeIdentity
             _ => null,
         };
 
+    /// <summary>Whether the cluster's id or a member can't be parsed, although the format is this release's.</summary>
+    internal bool IsMalformed()
+    {
+        var isMalformed = !ulong.TryParse(
+            ClusterId,
+            NumberStyles.AllowHexSpecifier,
+            CultureInfo.InvariantCulture,
+            out _
+        );
+        if (!Members.IsEmpty)
+        {
+            _ = MemberList.Read(string.Join(',', Members), _ => isMalformed = true);
+        }
+
+        return isMalformed && Format == CurrentFormat;
+    }
+
     internal byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, IdentityJson.Default.NodeIdentity);
 
     /// <returns>Null when it is not an identity.</returns>

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Platform.Space;
 
@@ -25,6 +26,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     /// <summary>How long the measured size of the data folder is cached.</summary>
     public static readonly TimeSpan UsageCacheTime = TimeSpan.FromSeconds(2);
 
+    private readonly string _path;
     private readonly IVolume _volume;
     private readonly Func<string> _rows;
     private readonly long? _specifiedReserve;
@@ -56,7 +58,8 @@ public sealed partial class NodeSpace : IAsyncDisposable
     )
     {
         Node = node;
-        Folder = folder;
+        _path = folder;
+        Folder = PinnedDirectory.Describe(folder);
         _rows = rows;
         _specifiedReserve = reserve;
         _volume = volume;
@@ -107,7 +110,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
             if (_usage is null || HasFailedOrExpired(_usage))
             {
                 _usageAt = _time.GetTimestamp();
-                _usage = Task.Run(() => FolderSizes.Of(Folder, _rows()), CancellationToken.None);
+                _usage = Task.Run(() => FolderSizes.Of(_path, _rows()), CancellationToken.None);
             }
 
             return _usage.WaitAsync(cancellation);

@@ -62,6 +62,11 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     /// <summary>The last entry that is safe in the store's own files: the log must keep every later one.</summary>
     public long Persisted => ReadApplied(_readPersisted);
 
+    public PinnedDirectory Location => _rocks.Directory!;
+
+    /// <inheritdoc cref="RowStore.VerifyPersisted"/>
+    public void VerifyPersisted() => StoreProbe.RequireFlushed(_folder, Persisted, StoreProbe.IndexOfReplica);
+
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>
     /// <exception cref="StorageException">

@@ -21,6 +21,6 @@ internal sealed class RocksException : Exception
     {
         var message = Marshal.PtrToStringUTF8(error) ?? "";
         RocksApi.rocksdb_free(error);
-        return new RocksException(message);
+        return new RocksException(PinnedDirectory.Describe(message));
     }
 }

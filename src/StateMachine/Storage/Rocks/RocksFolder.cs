@@ -17,13 +17,17 @@ internal sealed unsafe class RocksFolder : IDisposable
 
     private readonly nint[] _families;
 
-    private RocksFolder(nint handle, nint[] families)
+    private RocksFolder(nint handle, nint[] families, PinnedDirectory? directory)
     {
+        Directory = directory;
         Handle = handle;
         _families = families;
     }
 
     public nint Handle { get; }
+
+    /// <summary>The directory into which it writes; null if it is read-only.</summary>
+    public PinnedDirectory? Directory { get; }
 
     /// <summary>The handles of its families, in the order in which they were named.</summary>
     public ReadOnlySpan<nint> Families => _families;
@@ -44,9 +48,14 @@ internal sealed unsafe class RocksFolder : IDisposable
         var families = new nint[names.Count];
         var texts = new nint[names.Count];
         nint error = 0;
-        nint handle;
+        var directory = readOnly ? null : new PinnedDirectory(folder);
         try
         {
+            if (directory?.TryLock() == false)
+            {
+                throw new StorageException(folder, StorageFault.Locked, "another process or store holds its lock");
+            }
+
             for (var at = 0; at < texts.Length; at++)
             {
                 texts[at] = Marshal.StringToCoTaskMemUTF8(names[at]);
@@ -58,7 +67,7 @@ internal sealed unsafe class RocksFolder : IDisposable
                     family = families
             )
             {
-                handle = readOnly
+                var handle = directory is null
                     ? RocksApi.rocksdb_open_for_read_only_column_families(
                         options,
                         folder,
@@ -71,22 +80,26 @@ internal sealed unsafe class RocksFolder : IDisposable
                     )
                     : RocksApi.rocksdb_open_column_families(
                         options,
-                        folder,
+                        directory.Path,
                         texts.Length,
                         name,
                         optionsOfFamily,
                         family,
                         &error
                     );
+                RocksException.ThrowOn(error);
+                return new RocksFolder(handle, families, directory);
             }
+        }
+        catch
+        {
+            directory?.Dispose();
+            throw;
         }
         finally
         {
             Array.ForEach(texts, Marshal.FreeCoTaskMem);
         }
-
-        RocksException.ThrowOn(error);
-        return new RocksFolder(handle, families);
     }
 
     /// <summary>The families that a folder has.</summary>
@@ -223,5 +236,6 @@ internal sealed unsafe class RocksFolder : IDisposable
     {
         Array.ForEach(_families, RocksApi.rocksdb_column_family_handle_destroy);
         RocksApi.rocksdb_close(Handle);
+        Directory?.Dispose();
     }
 }

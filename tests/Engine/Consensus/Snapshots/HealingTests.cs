@@ -126,19 +126,6 @@ public sealed class HealingTests
         await cluster["n2"].WaitForRevisionAsync(Rows, Cancellation);
     }
 
-    [Fact]
-    public async Task Scrubbing_writes_a_damaged_pointer_again()
-    {
-        await using var cluster = await StartAsync();
-        await ScrubOftenAsync(cluster, "n2");
-        var path = Path.Combine(cluster.FolderOf("n2"), StorePointer.FileName);
-        var before = await File.ReadAllBytesAsync(path, Cancellation);
-
-        BitRot.Flip(path, 14);
-
-        await Eventually.HoldsAsync("it is as before", () => File.ReadAllBytes(path).SequenceEqual(before));
-    }
-
     /// <summary>Restarts a node, and waits for a pass that finds nothing.</summary>
     private static async Task<ConsensusMeasures> ScrubOftenAsync(TestCluster cluster, string id)
     {

@@ -218,6 +218,7 @@ public sealed partial class InstallCrashTests
             await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term);
         }
 
+        folders.CleanRows();
         if (folders.Pointer.Index == 0)
         {
             Assert.False(done.Switched, "a snapshot that was installed is not any more");

@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -36,6 +37,27 @@ __attribute__((constructor)) static void begin(void)
     }
 }
 
+/* A store names its directory by a descriptor, as /proc/self/fd/N. This puts the directory's path in its place. */
+static const char *resolve(const char *path, char *resolved)
+{
+    char link[32];
+    int file, end;
+    if (sscanf(path, "/proc/self/fd/%d%n", &file, &end) != 1)
+    {
+        return path;
+    }
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    ssize_t length = readlink(link, resolved, PATH_MAX - 1);
+    if (length < 0)
+    {
+        return path;
+    }
+    snprintf(resolved + length, PATH_MAX - length, "%s", path + end);
+    return resolved;
+}
+
+#define RESOLVE(path) char path##_resolved[PATH_MAX]; path = resolve(path, path##_resolved)
+
 static int is_wanted(const char *path)
 {
     const char *name = strrchr(path, '/');
@@ -67,6 +89,7 @@ static int opened(int file, const char *path, int flags)
         va_start(rest, flags); \
         mode_t mode = (flags & (O_CREAT | O_TMPFILE)) != 0 ? va_arg(rest, mode_t) : 0; \
         va_end(rest); \
+        RESOLVE(path); \
         if (!is_wanted(path)) \
         { \
             /* May wait for long, as on a pipe. */ \
@@ -157,9 +180,9 @@ int fsync(int file) { RECORD(int, REAL(fsync)(file), is_known(file), "S %d\n", f
 int fdatasync(int file) { RECORD(int, REAL(fdatasync)(file), is_known(file), "S %d\n", file); }
 int ftruncate(int file, off_t length) { RECORD(int, REAL(ftruncate)(file, length), is_known(file), "T %d %lld\n", file, (long long)length); }
 int ftruncate64(int file, off64_t length) { RECORD(int, REAL(ftruncate64)(file, length), is_known(file), "T %d %lld\n", file, (long long)length); }
-int rename(const char *from, const char *to) { RECORD(int, REAL(rename)(from, to), is_wanted(from), "R %s\t%s\n", from, to); }
-int link(const char *from, const char *to) { RECORD(int, REAL(link)(from, to), is_wanted(from), "L %s\t%s\n", from, to); }
-int unlink(const char *path) { RECORD(int, REAL(unlink)(path), is_wanted(path), "U %s\n", path); }
+int rename(const char *from, const char *to) { RESOLVE(from); RESOLVE(to); RECORD(int, REAL(rename)(from, to), is_wanted(from), "R %s\t%s\n", from, to); }
+int link(const char *from, const char *to) { RESOLVE(from); RESOLVE(to); RECORD(int, REAL(link)(from, to), is_wanted(from), "L %s\t%s\n", from, to); }
+int unlink(const char *path) { RESOLVE(path); RECORD(int, REAL(unlink)(path), is_wanted(path), "U %s\n", path); }
 
 /* Called by the process itself, to say how far it has come. */
 void record_mark(int64_t number, int64_t other)

@@ -81,7 +81,7 @@ public sealed class DataFolderTests : IDisposable
               "members": [
                 "n1=http://127.0.0.1:1/127.0.0.1:2"
               ],
-              "madeWith": 8
+              "madeWith": 9
             }
             """,
             File.ReadAllText(Path.Combine(Data, "identity.json"))

@@ -17,6 +17,7 @@ internal static unsafe class StoreFiles
     public static void Make(string folder, IReadOnlyList<string> names, Action<WriteBatch, nint[]> write)
     {
         RocksLibrary.Initialize();
+        Directory.CreateDirectory(folder);
         var options = RocksApi.rocksdb_options_create();
         RocksApi.rocksdb_options_set_create_if_missing(options, 1);
         RocksApi.rocksdb_options_set_create_missing_column_families(options, 1);

@@ -116,6 +116,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Whether a write to this node's replica waits for the disk.</summary>
     public bool IsWriting => _local.Current?.Files.IsSyncing == true;
 
+    /// <summary>The files of this node's replica; null until it is open.</summary>
+    internal ReplicaFiles? Files => _local.Current?.Files;
+
     public Placement Placement { get; }
 
     /// <summary>Sends rows of partitions that this node does not own to their owners.</summary>

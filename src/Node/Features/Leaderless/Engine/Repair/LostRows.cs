@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -55,7 +56,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
             var count = WriteFile(rows, path);
             if (count > 0)
             {
-                LogSaved(logger, reason, count, path);
+                LogSaved(logger, reason, count, PinnedDirectory.Describe(path));
             }
         }
         catch (IOException)

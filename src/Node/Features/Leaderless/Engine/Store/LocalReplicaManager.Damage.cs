@@ -51,12 +51,12 @@ internal sealed partial class LocalReplicaManager
     /// Renames a folder, so that the node never opens it again. The name says "damaged" whatever the reason, even for a
     /// folder that <c>FolderMerge</c> has merged back.
     /// </summary>
-    /// <returns>Its new path.</returns>
+    /// <returns>Its new path, for messages.</returns>
     public string SetAside(string folder)
     {
         var name = $"{LocalReplica.FolderName}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
         Directory.Move(folder, Path.Combine(options.Data, name));
-        return Path.Combine(options.Data, name);
+        return PinnedDirectory.Describe(Path.Combine(options.Data, name));
     }
 
     /// <summary>

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
@@ -11,7 +12,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// log, so after a crash the store lags behind, and opening replays the missing entries. The log has the same
 /// implementation as the Raft log, but is local. It is truncated once the store has the rows in its files.
 /// </summary>
-internal sealed class ReplicaFiles : IAsyncDisposable
+internal sealed class ReplicaFiles : ILoggedStore, IAsyncDisposable
 {
     // The size of each file of the log, and how much of its end is cached in memory.
     private const int SegmentBytes = 8 << 20;
@@ -43,6 +44,19 @@ internal sealed class ReplicaFiles : IAsyncDisposable
 
     public bool IsSyncing => _log.LastIndex > _log.SyncedIndex;
 
+    // A simulation has another log, and checks no files.
+    SegmentedLog ILoggedStore.Log => (SegmentedLog)_log;
+
+    string ILoggedStore.RowsPath => Store.Location.Source;
+
+    bool ILoggedStore.AreRowsDisplaced => Store.Location.State != PathState.Same;
+
+    void ILoggedStore.VerifyPersisted() => Store.VerifyPersisted();
+
+    void ILoggedStore.Flush() => Store.Flush();
+
+    void ILoggedStore.DropLogThrough(long index) => FlushAndTruncateLog();
+
     public static (string Log, string Rows) FoldersIn(string folder) =>
         (Path.Combine(folder, "log"), Path.Combine(folder, "rows"));
 
@@ -60,17 +74,16 @@ internal sealed class ReplicaFiles : IAsyncDisposable
     {
         // OnLogFailure reads this, possibly on another thread.
         var isOpen = false;
-        var logFolder = FoldersIn(folder).Log;
-        var log =
-            environment.OpenLog?.Invoke(logFolder)
-            ?? SegmentedLog.Open(
-                logFolder,
-                new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = LogMemoryBytes },
-                OnLogFailure
-            );
+        var log = environment.OpenLog?.Invoke(FoldersIn(folder).Log) ?? OpenLog(folder, OnLogFailure);
         ReplicaStore? store = null;
         try
         {
+            if (log is SegmentedLog)
+            {
+                // Opening for writing deletes the files that a corrupt manifest does not name.
+                RequireMatch(folder, log, StoreProbe.IndexOfReplica(FoldersIn(folder).Rows));
+            }
+
             store = OpenStore(folder, environment);
             Replay(folder, log, store);
             var started = start(new ReplicaFiles(log, store, failed));
@@ -153,7 +166,13 @@ internal sealed class ReplicaFiles : IAsyncDisposable
             {
                 // Persisted is the last log entry that is in the store's files. A crash replays only the later ones.
                 Store.Flush();
-                _log.DropBefore(Store.Persisted + 1);
+                var persisted = Store.Persisted;
+                if (_log is SegmentedLog)
+                {
+                    Store.VerifyPersisted();
+                }
+
+                _log.DropBefore(persisted + 1);
             }
         }
         catch (StorageException failed)
@@ -183,6 +202,28 @@ internal sealed class ReplicaFiles : IAsyncDisposable
         Store.Dispose();
     }
 
+    private static SegmentedLog OpenLog(string folder, Action<int, string> failed)
+    {
+        // The log is created before the rows. Rows that were never flushed would match a new, empty log.
+        var (log, rows) = FoldersIn(folder);
+        if (Directory.Exists(rows) && LogFolder.IsGone(LocalDisk.Instance, folder))
+        {
+            throw new StorageException(
+                folder,
+                StorageFault.Corrupt,
+                $"its write-ahead log, {log}, is empty or missing"
+            );
+        }
+
+        var options = new SegmentedLogOptions
+        {
+            SegmentBytes = SegmentBytes,
+            MemoryBytes = LogMemoryBytes,
+            SyncMarker = new SyncMarker(LocalDisk.Instance, folder, applies: static () => true),
+        };
+        return SegmentedLog.Open(log, options, failed);
+    }
+
     private static ReplicaStore OpenStore(string folder, ReplicaEnvironment environment) =>
         environment.OpenStore(
             FoldersIn(folder).Rows,
@@ -194,22 +235,26 @@ internal sealed class ReplicaFiles : IAsyncDisposable
             }
         );
 
-    /// <summary>Applies the log entries that the store lacks after a crash or a stop.</summary>
-    private static void Replay(string folder, IRaftLog log, ReplicaStore store)
+    private static void RequireMatch(string folder, IRaftLog log, long applied)
     {
         // Applied is the index of the last entry that the store has. If that is 100, the log must start at 101 or
         // earlier, and end at 100 or later. Otherwise one of the two has lost data.
-        var isStoreAhead = store.Applied > log.LastIndex;
-        var lacksNextEntry = store.Applied + 1 < log.FirstIndex;
+        var isStoreAhead = applied > log.LastIndex;
+        var lacksNextEntry = applied + 1 < log.FirstIndex;
         if (isStoreAhead || lacksNextEntry)
         {
             throw new StorageException(
                 folder,
                 StorageFault.Corrupt,
-                $"its rows stand at entry {store.Applied}, and its log has {log.FirstIndex} to {log.LastIndex}"
+                $"its rows stand at entry {applied}, and its log has {log.FirstIndex} to {log.LastIndex}"
             );
         }
+    }
 
+    /// <summary>Applies the log entries that the store lacks after a crash or a stop.</summary>
+    private static void Replay(string folder, IRaftLog log, ReplicaStore store)
+    {
+        RequireMatch(folder, log, store.Applied);
         while (store.Applied < log.LastIndex)
         {
             foreach (var entry in log.Read(store.Applied + 1, log.LastIndex, ReplayBatchBytes))

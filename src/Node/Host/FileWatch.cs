@@ -1,0 +1,172 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>
+/// Checks each second, and as the node stops, that the next start would find the files that the node has open. It
+/// repairs what memory still has, and exits if a directory was replaced.
+/// </summary>
+/// <remarks>
+/// It only limits how long writes go to lost files. <see cref="PinnedDirectory"/> protects what has taken their place.
+/// </remarks>
+internal sealed partial class FileWatch : IAsyncDisposable
+{
+    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+
+    // The repair takes a second, which no scrape would see. But the job that deleted the files will run again.
+    private static readonly TimeSpan _alertTime = TimeSpan.FromHours(1);
+
+    private readonly DataFolder _data;
+    private readonly NodeStorage _storage;
+    private readonly Func<ILoggedStore?> _leaderless;
+    private readonly ConsensusMeasures _measures;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+    private readonly HashSet<string> _reported = [];
+    private long _lostAt;
+
+    /// <param name="leaderless">Returns the store of leaderless tables; null until there is one.</param>
+    public FileWatch(
+        DataFolder data,
+        NodeStorage storage,
+        Func<ILoggedStore?> leaderless,
+        ConsensusMeasures measures,
+        TimeProvider time,
+        ILogger log
+    )
+    {
+        (_data, _storage, _leaderless, _measures, _time, _log) = (data, storage, leaderless, measures, time, log);
+
+        // A hung disk blocks the thread, so it is not one of the pool's.
+        _running = BackgroundTasks.RunAsync(
+            "file watch",
+            OnFailure.Restart,
+            token => OwnThread.RunAsync(Run, token),
+            _stopping.Token
+        );
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _running;
+        _stopping.Dispose();
+    }
+
+    private static void ExitIf(bool isDisplaced, string path)
+    {
+        if (isDisplaced)
+        {
+            FailStop.Now(
+                ExitCode.DataFolder,
+                $"the directory {path} was mounted over, moved or deleted while the node was using it. The node has "
+                    + "not changed what is there now. Check that it is the right data, and start the node again"
+            );
+        }
+    }
+
+    private void Run()
+    {
+        for (var isLast = false; !isLast; )
+        {
+            isLast = _stopping.Token.WaitHandle.WaitOne(_period);
+            Check(_leaderless() is { } other ? [_storage, other] : [_storage]);
+        }
+    }
+
+    private void Check(ILoggedStore[] stores)
+    {
+        ExitIf(_data.Pinned.State != PathState.Same, _data.Path);
+        foreach (var store in stores)
+        {
+            ExitIf(store.AreRowsDisplaced, store.RowsPath);
+            ExitIf(store.Log.Location.State == PathState.Replaced, store.Log.Location.Name);
+        }
+
+        if (_measures.LostLog is not null && _time.GetElapsedTime(_lostAt) > _alertTime)
+        {
+            _measures.LostLog = null;
+            _reported.Clear();
+        }
+
+        Array.ForEach(stores, store => Try(() => RepairLog(store)));
+        Try(() =>
+        {
+            _storage.RestoreSmallFiles(file => LogRestored(_log, file));
+            if (_data.RestoreIdentity())
+            {
+                LogRestored(_log, DataFolder.IdentityName);
+            }
+        });
+    }
+
+    /// <summary>Replaces lost segments by the flushed rows. Entries that are not applied yet take another call.</summary>
+    private void RepairLog(ILoggedStore store)
+    {
+        var log = store.Log;
+        if (log.Location.State == PathState.Missing)
+        {
+            store.Flush();
+            LocalDisk.Instance.CreateFolder(log.Location.Source);
+            log.Location.Reopen();
+        }
+
+        while (log.FindLostSegment() is { } lost)
+        {
+            _lostAt = _time.GetTimestamp();
+            _measures.LostLog = $"{lost.Path} was deleted, replaced or truncated by another program";
+            if (_reported.Add(lost.Path))
+            {
+                LogLost(_log, _measures.LostLog);
+            }
+
+            // Also before a new segment is created, because the node exits if that fails.
+            store.Flush();
+            if (!lost.IsActive)
+            {
+                store.DropLogThrough(lost.LastIndex);
+                return;
+            }
+
+            log.RollAsync().GetAwaiter().GetResult();
+        }
+    }
+
+    private void Try(Action check)
+    {
+        try
+        {
+            check();
+        }
+        catch (Exception failed) when (failed is IOException or StorageException or LogFailedException)
+        {
+            // The next check tries again. If the disk fails for good, the next write stops the node.
+            var reason = OneLine.Of(failed);
+            if (_reported.Add(reason))
+            {
+                LogFailed(_log, reason);
+            }
+        }
+    }
+
+    [LoggerMessage(1247, LogLevel.Warning, "the file {File} was missing or changed, and is restored from memory")]
+    private static partial void LogRestored(ILogger log, string file);
+
+    [LoggerMessage(
+        1249,
+        LogLevel.Error,
+        "{What}. It is part of a write-ahead log. The node flushes its rows, and continues without it"
+    )]
+    private static partial void LogLost(ILogger log, string what);
+
+    [LoggerMessage(1258, LogLevel.Warning, "can't check or repair its files: {Reason}")]
+    private static partial void LogFailed(ILogger log, string reason);
+}
