@@ -21,10 +21,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// </content>
 public sealed partial record NodeOptions
 {
-    private const string BackupTargets = "backup-folder backup-url";
-    private const string Bucket = "backup-url";
-    private const string MaxInt32Milliseconds = "2147483647ms";
-
     [CustomOption("node", "ID", "this node's id: 1 to 64 letters, digits, '-', '_' or '.'")]
     public required string Node { get; init; }
 
@@ -129,6 +125,9 @@ public sealed partial record NodeOptions
         "after all nodes have restarted, write the rows whose home this site is only once it has heard the other sites"
     )]
     public bool StrictHomes { get; init; }
+
+    [SwitchOption("trust-first-site", "let a session skip a lost site that its table's first site does not list")]
+    public bool TrustFirstSite { get; init; }
 
     [SwitchOption(
         "skip-replaced-events",

@@ -32,6 +32,10 @@ public sealed partial record NodeOptions
     internal const string DefaultHttp = "127.0.0.1:8001";
     internal const string DefaultPeer = "127.0.0.1:7001";
 
+    private const string BackupTargets = "backup-folder backup-url";
+    private const string Bucket = "backup-url";
+    private const string MaxInt32Milliseconds = "2147483647ms";
+
     public IPEndPoint HttpEndPoint => Addresses.ListenEndPoint(Http.Host, Http.Port, Listen);
 
     public IPEndPoint PeerEndPoint => Addresses.ListenEndPoint(Peer.Host, Peer.Port, Listen);

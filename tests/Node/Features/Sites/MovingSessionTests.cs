@@ -190,11 +190,11 @@ public sealed class MovingSessionTests
         Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
     }
 
-    [Fact]
-    public async Task Lost_site_that_a_table_does_not_list_blocks_no_session()
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Lost_unlisted_site_is_skipped_if_the_first_site_is_trusted(bool trusts)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", options => options with { TrustFirstSite = trusts });
         await using var asia = await StartAsync("asia");
         await ShareAsync(Two, eu, us);
         await LinkAsync(eu, us, asia);
@@ -204,9 +204,13 @@ public sealed class MovingSessionTests
         var session = Of(await asia.SendAsync("PUT", "/v1/tables/other", """{"sites":["asia","eu"]}"""));
 
         Assert.Equal(404, (await eu.GetAsync(Row, session)).Status);
-        Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
-        Assert.Equal(201, (await us.SendAsync("PUT", Row, "{}", session)).Status);
-        await PartAsync(eu, us);
+        if (trusts)
+        {
+            Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
+            Assert.Equal(201, (await us.SendAsync("PUT", Row, "{}", session)).Status);
+            await PartAsync(eu, us);
+        }
+
         Assert.Equal(503, (await us.GetAsync(Row, session, "Raft-Wait: 300ms")).Status);
     }
 

@@ -80,7 +80,7 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
         using var onAbort = deadline.ExpireWith(request.Aborted);
         Add(waiter);
         using var ended = new CancellationTokenSource();
-        var asking = AskOwnersAsync(waiter, ended.Token);
+        var asking = node.Options.TrustFirstSite ? AskOwnersAsync(waiter, ended.Token) : Task.CompletedTask;
         await waiter.Task.WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_waiters)
         {
