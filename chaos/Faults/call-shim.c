@@ -188,7 +188,8 @@ int rename(const char *from, const char *to)
         char parent[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
         const char *name = strrchr(to, '/');
         snprintf(parent, sizeof parent, "%.*s", name == NULL ? 0 : (int)(name - to), to);
-        meet(RENAME, "rename", name != NULL && realpath(parent, path) != NULL ? strcat(path, name) : to);
+        int is_pinned = strstr(to, "/proc/self/fd/") == to;
+        meet(RENAME, "rename", is_pinned && realpath(parent, path) != NULL ? strcat(path, name) : to);
     }
 
     return real(from, to);

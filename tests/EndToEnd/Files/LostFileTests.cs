@@ -55,7 +55,7 @@ public sealed class LostFileTests : ClusterTests
         await swept.PrepareAsync();
 
         Assert.Equal("exits", await swept.RunAsync("store/CURRENT", FileFault.Missing, isRunning: false));
-        Assert.Equal("exits", await swept.RunAsync("store/MANIFEST-N", FileFault.ZeroedTail, isRunning: false));
+        Assert.Equal("exits", await swept.RunAsync("store/MANIFEST-N", FileFault.Truncated, isRunning: false));
         Assert.Equal("exits", await swept.RunAsync("configuration", FileFault.OlderCopy, isRunning: false));
     }
 

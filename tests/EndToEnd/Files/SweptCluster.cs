@@ -195,8 +195,10 @@ internal sealed class SweptCluster(TestCluster cluster, Victims affected)
     private async Task AgeAsync(string name)
     {
         await _prepared.WriteAsync(_leader, $"{name}-flushed");
-        var zone = $$"""{"zone":"{{name}}"}""";
-        Assert.Equal(200, (await _leader.Client.SendAsync(HttpMethod.Patch, "/v1/members/n1", zone)).Status);
+        var absent = TestCluster.NewSettings(name, data: "", []);
+        var member = $$"""{"id":"{{name}}","url":"{{absent.Url}}","peer":"{{absent.Peer}}"}""";
+        Assert.Equal(201, (await _leader.Client.SendAsync(HttpMethod.Post, "/v1/members", member)).Status);
+        await TestCluster.RemoveMemberAsync(_leader.Client, $"{name}?dead=true");
         var index = (await _leader.ViewAsync())!.Applied;
         var random = new Random(1);
         for (var part = 0; part < 4; part++)
