@@ -61,9 +61,13 @@ internal sealed partial class MembershipRules
         return CheckAddresses(view, joining) ?? DecideWithinLimit(view, WithStorablePromotion(view, joining));
     }
 
-    /// <summary>A stated promotion holds. Only the default gives way to that of the node that joins.</summary>
+    /// <summary>A stated <c>auto</c> gives way only to another stated promotion, and not to the node's.</summary>
     private static ConfiguredMember PromotionSource(ConfiguredMember added, ConfiguredMember joining) =>
-        joining.IsReplica || added is { IsVoter: false, Promotion: Promotion.Auto, IsPromotionAssigned: false }
+        joining.IsReplica
+        || (
+            added is { IsVoter: false, Promotion: Promotion.Auto }
+            && (joining.IsPromotionAssigned || !added.IsPromotionAssigned)
+        )
             ? joining
             : added;
 

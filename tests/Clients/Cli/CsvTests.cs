@@ -279,6 +279,8 @@ public sealed class CsvTests : IAsyncLifetime
     [Theory]
     [InlineData("By,Key\n\nkey,x\n1,a", "", "--header-line")]
     [InlineData("By,Key\nOn,Monday\n\nkey,x\n1,a", "", "--header-line")]
+    [InlineData("By,id\n\nID,Name\n1,a\n2,b", "--key id", "--header-line")]
+    [InlineData("Report,Sales\n\nregion,2023\nN,1\nS,3", "--key #1", "--header-line")]
     [InlineData("Title\na;b\n1;2", "--generate-keys uuid", "--header-line")]
     [InlineData("key,x\n1,a\n1,b", "--unique-keys", "line 3")]
     [InlineData("key,x\n1,é", "--encoding latin1", "the file is UTF-8")]

@@ -69,7 +69,7 @@ internal static class ClusterRequests
     }
 
     private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done) =>
-        change is MemberChange.Add { IsPromotionAssigned: true }
+        change is MemberChange.Add { IsPromotionAssigned: true, Promotion: Promotion.Auto }
         && done.Now.Configuration.Find(change.Id) is { IsVoter: false, IsPromotionAssigned: false } learner
             ? (
                 learner.Promotion is Promotion.Auto

@@ -134,7 +134,7 @@ internal static class MemberInput
 
         addition = new MemberChange.Add(new Member(id, url, peer), promotion ?? Promotion.Auto)
         {
-            IsPromotionAssigned = promotion is Promotion.Auto,
+            IsPromotionAssigned = promotion is not null,
             IsReplica = replica == "true",
             Zone = zone is "" ? null : zone,
         };

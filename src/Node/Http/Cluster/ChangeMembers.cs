@@ -29,9 +29,12 @@ internal static class ChangeMembers
             return;
         }
 
-        // Up to 0.6.0, raftctl and joining nodes spell out the default promotion. Only the form of their request tells
-        // it from a stated one, which would give a vote to a node that has --promote never.
-        if (call.Request.Headers.UserAgent.Count == 0 && body.AsSpan().EndsWith(""","promote":"auto"}"""u8))
+        // A joining node sends its own option, and raftctl up to 0.6.0 spells out the default. Only the form of their
+        // requests tells them from an operator's choice, which overrules the node's.
+        if (
+            call.Request.Headers.UserAgent.Count == 0
+            && (addition!.Promotion != Promotion.Auto || body.AsSpan().EndsWith(""","promote":"auto"}"""u8))
+        )
         {
             addition = addition! with { IsPromotionAssigned = false };
         }

@@ -231,13 +231,19 @@ public sealed class MembershipRulesTests
     [InlineData(9, true, Promotion.Auto)]
     [InlineData(9, false, Promotion.Manual)]
     [InlineData(8, true, Promotion.Manual)]
-    public void Stated_promotion_holds_where_it_can_be_stored(int version, bool isStated, Promotion expected)
+    [InlineData(9, true, Promotion.Manual, true)]
+    public void Stated_promotion_holds_where_it_can_be_stored(
+        int version,
+        bool isStated,
+        Promotion expected,
+        bool isCorrected = false
+    )
     {
         var view = View("n1! n2l");
         var stored = view.Current.Without("n2").WithStateVersion(version);
 
         var format = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Auto) { IsPromotionAssigned = isStated });
-        _ = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Manual));
+        _ = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Manual) { IsPromotionAssigned = isCorrected });
 
         Assert.Equal((expected, version), (stored.Find("n2")!.Promotion, stored.StateVersion));
         Assert.Equal((expected is Promotion.Auto ? 7 : 2, 2), (format, Apply(Change("promote n2"))));

@@ -133,6 +133,9 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
                 isNamed && (SpellsKey(header) == SpellsKey(line) ? !blank.Contains(header.NextLine) : SpellsKey(header))
             );
 
+        bool FollowsLoneLine(CsvHeader line) =>
+            blank.Contains(header.NextLine) && lines.Exists(each => each.Line == line.NextLine && each.Filled > 0);
+
         var rivals = found.Where(each =>
             each.Line >= header.NextLine
             && each.Line <= header.Line + MaxTitleLines
@@ -143,7 +146,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         {
             var startsBlock = blank.Contains(rival.Line - 1) && !blank.Contains(rival.NextLine);
             if (
-                (startsBlock && !LooksLikeRow(rival))
+                (startsBlock && (FollowsLoneLine(rival) || !LooksLikeRow(rival)))
                 || (rival.Width > header.Width && (rival.Separator == header.Separator || header.Width == 1))
             )
             {
