@@ -23,8 +23,8 @@ export interface ClientOptions {
   /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
   currentToken?: CurrentToken
   /**
-   * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only once a call has
-   * waited for an eighth of its timeout. With `false` they never do.
+   * Whether runs of `currentToken` may overlap in a server, which is faster. The default is `true`. Set it to
+   * `false` if the callback itself refreshes a token that is due.
    */
   overlapCurrentToken?: boolean
   /** Is called when `status` changes. */
@@ -90,7 +90,7 @@ export class Dispatcher {
     this.#mayList = view ? view.of.#mayList : { client: true, view: true }
     this.#isView = view !== undefined
     this.session = view?.session ?? new Session()
-    this.tokens = new Tokens(options.token, options.currentToken, { isAllowed: options.overlapCurrentToken, timeout })
+    this.tokens = new Tokens(options.token, options.currentToken, options.overlapCurrentToken)
     this.status = new Status(this.nodes.all.length, options.onStatus)
     this.timeout = timeout
   }

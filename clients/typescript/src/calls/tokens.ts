@@ -27,19 +27,10 @@ const RENEWAL_PAUSE = 1000
 /** After so many milliseconds a provider that hangs is called again. */
 const RENEWAL_TIMEOUT = 30_000
 
-/** The part of a call's time after which runs of `currentToken` may overlap. A call needs up to five turns. */
-const PATIENCE = 1 / 8
-
 interface Renewal {
   rejected: string | undefined
   token: Promise<string>
   hasStarted?: true
-}
-
-interface Overlap {
-  isAllowed: boolean | undefined
-  /** The client's timeout. */
-  timeout: number
 }
 
 /** A run of `currentToken` that is in progress. Neither promise fails. */
@@ -59,8 +50,7 @@ export class Tokens {
   readonly #provider: CurrentToken | undefined
   readonly #caches: boolean
   readonly #isOnDevice = isOnDevice()
-  readonly #overlap: Overlap
-  #turns = new Turns()
+  #turns: Turns
   #token: string | undefined
   #claims: Claims = {}
   #lifetime = 0
@@ -73,10 +63,10 @@ export class Tokens {
   /** Whether `currentToken` has named different users to different callers at one time. */
   #dependsOnCaller = false
 
-  constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined, overlap: Overlap) {
+  constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined, overlaps = true) {
     if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
     this.#caches = !current
-    this.#overlap = overlap
+    this.#turns = new Turns(overlaps)
     if (typeof source === 'string') this.#token = checked(source)
     else this.#provider = source ?? current
   }
@@ -138,7 +128,7 @@ export class Tokens {
   forget(): void {
     if (!this.#provider) return
     this.#signOuts++
-    this.#turns = new Turns()
+    this.#turns = new Turns(this.#turns.overlaps)
     this.#token = this.#renewal = undefined
   }
 
@@ -174,7 +164,7 @@ export class Tokens {
 
   /** Runs the callback for this caller only. Callers that need the same token replaced form a group. */
   async #getOwn(rejected: string | undefined, deadline: number, group: unknown = rejected): Promise<string> {
-    const { token, isStale } = await this.#turns.take(group, this.#patience(deadline), async isAlone => {
+    const { token, isStale } = await this.#turns.take(group, async isAlone => {
       if (now() > deadline) throw new Error('it did not return in time')
       if (isAlone) return { token: await this.#renewOnce(rejected), isStale: false }
       const signOuts = this.#signOuts
@@ -184,14 +174,6 @@ export class Tokens {
 
     // If its group's turn has not helped, the caller needs one alone.
     return isStale ? this.#getOwn(rejected, deadline, group === undefined ? token : Symbol()) : token
-  }
-
-  #patience(deadline: number): number {
-    const { isAllowed, timeout } = this.#overlap
-    if (isAllowed !== undefined) return isAllowed ? 0 : Infinity
-
-    // A call may have a shorter timeout of its own. But the last retry in an outage must not make runs overlap at once.
-    return Math.min(timeout, Math.max(deadline - now(), timeout * PATIENCE)) * PATIENCE
   }
 
   /** Shares a run. A run of `currentToken` that has started may name an earlier user, so callers share the next. */

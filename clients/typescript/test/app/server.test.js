@@ -89,7 +89,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
       const { sub, n } = JSON.parse(atob(headers.get('Authorization').split('.')[1]))
       return n ? Response.json({ sub }) : problem(401, 'unauthenticated')
     }
-    const table = clientOf(node, { currentToken, overlapCurrentToken: true }).table('t')
+    const table = clientOf(node, { currentToken }).table('t')
     const callers = Array.from({ length: 200 }, (_, call) => `user-${call % users}`)
 
     const rows = await Promise.all(callers.map(user => caller.run(user, () => table.get('k'))))
@@ -99,7 +99,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
   })
 }
 
-test('runs of currentToken do not overlap', async () => {
+test('runs of currentToken do not overlap on request', async () => {
   let [running, most] = [0, 0]
   async function currentToken() {
     most = Math.max(most, ++running)
@@ -107,28 +107,10 @@ test('runs of currentToken do not overlap', async () => {
     running--
     return jwt('ada')
   }
-  const table = clientOf(async () => Response.json({}), { currentToken }).table('t')
+  const table = clientOf(async () => Response.json({}), { currentToken, overlapCurrentToken: false }).table('t')
   await Promise.all(Array.from({ length: 20 }, () => table.get('k')))
   assert.equal(most, 1)
 })
-
-for (const [overlapCurrentToken, expected] of [[undefined, ['ada', 'bob', 'eve']], [false, ['ada', 'bob']]]) {
-  test(`a run that hangs is ${expected[2] ? 'overtaken by default' : 'never overtaken on request'}`, async t => {
-    t.mock.timers.enable({ apis: ['setTimeout'] })
-    const [caller, asked] = [new AsyncLocalStorage(), []]
-    function currentToken() {
-      asked.push(caller.getStore())
-      return caller.getStore() === 'bob' ? new Promise(() => undefined) : jwt(caller.getStore())
-    }
-    const client = clientOf(fetch, { currentToken, overlapCurrentToken })
-    for (const user of ['ada', 'bob', 'eve']) void caller.run(user, () => client.token())
-    await new Promise(setImmediate)
-    assert.deepEqual(asked, ['ada', 'bob'])
-    t.mock.timers.tick(25_000)
-    await new Promise(setImmediate)
-    assert.deepEqual(asked, expected)
-  })
-}
 
 test('addColumn sends erase only on request, because older nodes reject it', async () => {
   const sent = []
