@@ -64,7 +64,8 @@ internal sealed class SweptCluster(TestCluster cluster, Victims affected)
         // No node can tell this from a first start, or from a snapshot of its disk.
         var isUndetectable = !HasIntactNodes && kind == FileFaults.Root && fault != FileFault.Unreadable;
         var outcome = isUndetectable ? "exits" : await RestartAsync(victims, rows);
-        if (outcome == "exits" && !HasIntactNodes && (!isRunning || isUndetectable))
+        var hasFailed = outcome == "exits" || (outcome != "serves" && affected == Victims.SingleNode);
+        if (hasFailed && !HasIntactNodes && (!isRunning || isUndetectable))
         {
             await StopAsync();
             foreach (var (node, path) in paths.Where(one => one.Value is not null))
@@ -182,7 +183,7 @@ internal sealed class SweptCluster(TestCluster cluster, Victims affected)
                     return "serves";
                 }
 
-                return affected == Victims.AllNodes && await NeedsRecoveryAsync(victims[0]) ? "needs a recovery" : null;
+                return !HasIntactNodes && await NeedsRecoveryAsync(victims[0]) ? "needs a recovery" : null;
             }
         );
     }

@@ -4,6 +4,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Platform.Logging;
 
@@ -38,7 +39,7 @@ internal static class JsonLineFormatter
 
             if (logEntry.Exception is { } exception)
             {
-                json.WriteString("exception", exception.ToString());
+                json.WriteString("exception", PinnedDirectory.Describe(exception.ToString()));
             }
 
             json.WriteEndObject();

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Platform.Logging;
 
@@ -33,7 +34,7 @@ internal static class LineFormatter
         if (exception is not null)
         {
             text.Append(" | ");
-            text.Append(OneLine.Of(exception.ToString()));
+            text.Append(OneLine.Of(PinnedDirectory.Describe(exception.ToString())));
         }
 
         if (NodeTrace.Current is { } trace)
