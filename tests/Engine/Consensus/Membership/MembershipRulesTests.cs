@@ -246,7 +246,7 @@ public sealed class MembershipRulesTests
         _ = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Manual) { IsPromotionAssigned = isCorrected });
 
         Assert.Equal((expected, version), (stored.Find("n2")!.Promotion, stored.StateVersion));
-        Assert.Equal((expected is Promotion.Auto ? 7 : 2, 2), (format, Apply(Change("promote n2"))));
+        Assert.Equal((version == 9 && isStated ? 7 : 2, 2), (format, Apply(Change("promote n2"))));
 
         int Apply(MemberChange change)
         {
