@@ -84,7 +84,7 @@ public sealed class RowStoreRefusalTests : IDisposable
         var store = RowStore.Open(Store);
         store.Do(Put("a"));
         // The folder vanishes under it: the next file can't be made.
-        Directory.Move(Store, _folder.Sub("elsewhere"));
+        Directory.Delete(Store, recursive: true);
         Assert.Contains(Store, Assert.Throws<StorageException>(store.Flush).Message, StringComparison.Ordinal);
         Assert.Throws<StorageException>(() => store.Do(Put("b")));
         Assert.Throws<StorageException>(store.Flush);
