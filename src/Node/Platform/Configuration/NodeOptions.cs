@@ -25,8 +25,15 @@ public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, b
 
 /// <summary>
 /// A node's validated configuration. Immutable. This file has what is derived from the options, and
-/// NodeOptions.Table.cs has the options.
+/// the other parts declare them. A property is null if its option was not specified and has no fixed default.
 /// </summary>
+/// <remarks>
+/// An attribute's first argument is the option's name, and its last one the help text. Between them, times, sizes and
+/// numbers have their minimum and maximum. Choices and custom options have the placeholder for their value, and choices
+/// then their words, as <c>word=Value</c> where the two differ. <c>Default</c> is only a text for the help.
+/// <c>Unlimited</c> is the word that sets the property to null. <c>Requires</c> lists options of which one must be
+/// specified too. Several attributes on one property are parsed together into one object.
+/// </remarks>
 public sealed partial record NodeOptions
 {
     internal const string DefaultHttp = "127.0.0.1:8001";

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// is the default. The subclass decides how <see cref="OptionReader"/> parses and validates the value.
 /// </summary>
 [AttributeUsage(AttributeTargets.Property, AllowMultiple = true)]
-internal abstract class OptionAttribute(string name, string? value, string help, int line) : Attribute
+internal abstract class OptionAttribute(string name, string? value, string help, string file, int line) : Attribute
 {
     /// <summary>The name in the file, from which the flag and the environment variable are derived.</summary>
     public string Name => name;
@@ -18,8 +18,8 @@ internal abstract class OptionAttribute(string name, string? value, string help,
     /// <summary>The help text, without the default.</summary>
     public string Help => help;
 
-    /// <summary>The line of the declaration. It orders the help, because reflection guarantees no order.</summary>
-    public int Line => line;
+    /// <summary>Where it is declared. It orders the help, because reflection guarantees no order.</summary>
+    public (string File, int Line) Position => (file, line);
 
     /// <summary>Describes the default in the help, if the property's initial value does not.</summary>
     public string? Default { get; set; }
@@ -38,19 +38,36 @@ internal abstract class OptionAttribute(string name, string? value, string help,
 }
 
 /// <summary>An option with its own syntax, or one that depends on others. The reader has code for it.</summary>
-internal sealed class CustomOptionAttribute(string name, string? value, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, value, help, line);
+internal sealed class CustomOptionAttribute(
+    string name,
+    string? value,
+    string help,
+    [CallerFilePath] string file = "",
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, value, help, file, line);
 
 /// <summary>A flag without a value.</summary>
-internal sealed class SwitchOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, value: null, help, line);
+internal sealed class SwitchOptionAttribute(
+    string name,
+    string help,
+    [CallerFilePath] string file = "",
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, value: null, help, file, line);
 
 /// <summary>A name that follows the rules for a node's id.</summary>
-internal sealed class NameOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, "NAME", help, line);
+internal sealed class NameOptionAttribute(
+    string name,
+    string help,
+    [CallerFilePath] string file = "",
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, "NAME", help, file, line);
 
-internal sealed class FileOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, "FILE", help, line);
+internal sealed class FileOptionAttribute(
+    string name,
+    string help,
+    [CallerFilePath] string file = "",
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, "FILE", help, file, line);
 
 /// <summary>A duration. The bounds are inclusive, and are written as on the command line.</summary>
 internal sealed class TimeOptionAttribute(
@@ -58,8 +75,9 @@ internal sealed class TimeOptionAttribute(
     string min,
     string max,
     string help,
+    [CallerFilePath] string file = "",
     [CallerLineNumber] int line = 0
-) : OptionAttribute(name, "TIME", help, line)
+) : OptionAttribute(name, "TIME", help, file, line)
 {
     public TimeSpan Min => Parse(min);
 
@@ -75,8 +93,9 @@ internal sealed class SizeOptionAttribute(
     string min,
     string max,
     string help,
+    [CallerFilePath] string file = "",
     [CallerLineNumber] int line = 0
-) : OptionAttribute(name, "SIZE", help, line)
+) : OptionAttribute(name, "SIZE", help, file, line)
 {
     public long Min => Parse(min);
 
@@ -87,8 +106,14 @@ internal sealed class SizeOptionAttribute(
 }
 
 /// <summary>An integer. The bounds are inclusive.</summary>
-internal sealed class NumberOptionAttribute(string name, int min, int max, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, "NUMBER", help, line)
+internal sealed class NumberOptionAttribute(
+    string name,
+    int min,
+    int max,
+    string help,
+    [CallerFilePath] string file = "",
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, "NUMBER", help, file, line)
 {
     public int Min => min;
 
@@ -104,8 +129,9 @@ internal sealed class ChoiceOptionAttribute(
     string value,
     string words,
     string help,
+    [CallerFilePath] string file = "",
     [CallerLineNumber] int line = 0
-) : OptionAttribute(name, value, help, line)
+) : OptionAttribute(name, value, help, file, line)
 {
     /// <summary>Further words that are accepted, but that messages do not list.</summary>
     public string Aliases { get; set; } = "";

@@ -22,7 +22,8 @@ internal static class OptionList
                     .GetCustomAttributes<OptionAttribute>(inherit: false)
                     .Select(option => (Option: option, Property: property))
             )
-            .OrderBy(entry => entry.Option.Line),
+            .OrderBy(entry => entry.Option.Position.File, StringComparer.Ordinal)
+            .ThenBy(entry => entry.Option.Position.Line),
     ];
 
     public static readonly OptionAttribute[] All = [.. Declared.Select(entry => entry.Option), Config];
