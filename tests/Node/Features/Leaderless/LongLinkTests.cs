@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Leaderless;
 
 namespace RaftCluster.Tests.Node.Features.Leaderless;
@@ -15,11 +14,22 @@ public sealed class LongLinkTests
     public async Task Write_does_not_wait_for_the_frame_before_it()
     {
         await using var copies = TestCopies.Start(2);
+
+        // A comparison in the background would deliver the row of the held frame.
+        copies[1].SendsRepairs = copies[2].SendsRepairs = false;
         await copies[1].PutAsync("first", "1");
         var (held, gate) = (new TaskCompletionSource(), new TaskCompletionSource());
         copies[2].RoundTrip = RoundTrip;
-        copies[2].Arriving = (channel, _) =>
-            channel == PeerChannel.CopyWrites && held.TrySetResult() ? gate.Task : Task.CompletedTask;
+        copies[2].Arriving = (_, frame) =>
+        {
+            if (frame.AsSpan().IndexOf("slow"u8) < 0)
+            {
+                return Task.CompletedTask;
+            }
+
+            held.TrySetResult();
+            return gate.Task;
+        };
         var slow = copies[1].PutAsync("slow", "2");
         await held.Task;
 
