@@ -23,8 +23,8 @@ export interface ClientOptions {
   /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
   currentToken?: CurrentToken
   /**
-   * Whether runs of `currentToken` may overlap in a server, which is faster. The default is `true`. Set it to
-   * `false` if the callback itself refreshes a token that is due.
+   * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only if taking turns
+   * would take more than 250 ms. With `false` they never do.
    */
   overlapCurrentToken?: boolean
   /** Is called when `status` changes. */

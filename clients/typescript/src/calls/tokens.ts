@@ -63,7 +63,7 @@ export class Tokens {
   /** Whether `currentToken` has named different users to different callers at one time. */
   #dependsOnCaller = false
 
-  constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined, overlaps = true) {
+  constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined, overlaps?: boolean) {
     if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
     this.#caches = !current
     this.#turns = new Turns(overlaps)
@@ -164,7 +164,7 @@ export class Tokens {
 
   /** Runs the callback for this caller only. Callers that need the same token replaced form a group. */
   async #getOwn(rejected: string | undefined, deadline: number, group: unknown = rejected): Promise<string> {
-    const { token, isStale } = await this.#turns.take(group, async isAlone => {
+    const { token, isStale } = await this.#turns.take(group, deadline, async isAlone => {
       if (now() > deadline) throw new Error('it did not return in time')
       if (isAlone) return { token: await this.#renewOnce(rejected), isStale: false }
       const signOuts = this.#signOuts

@@ -1,28 +1,44 @@
+import { now } from './time.js'
+
+/** The milliseconds that taking turns may add to a wait. */
+const MAXIMUM_DELAY = 250
+
+/** The part of its remaining time that a caller can spare for one wait. A call has up to five. */
+const SPARE_TIME = 1 / 8
+
+/** The usual duration is the median of so many runs, so that the slow run of a refresh does not count. */
+const TIMED_RUNS = 15
+
 interface Waiter {
   group: unknown
+  maximumDelay: number
   /** Resolves to whether the work has succeeded. */
   run(isAlone: boolean): Promise<boolean>
 }
 
 /**
  * Orders the runs of a callback that caches. The first in line runs alone, and fills the cache. If it succeeds, the
- * others run together, so their wait does not grow with their number. Without `overlaps`, they follow one by one.
+ * others follow one by one, because the cache can expire at any of them. If that would take too long, they run
+ * together.
  */
 export class Turns {
   #waiting: Waiter[] = []
   #isBusy = false
+  #durations: number[] = []
 
-  constructor(readonly overlaps: boolean) {}
+  /** @param overlaps Whether the others always run together, or never. */
+  constructor(readonly overlaps: boolean | undefined) {}
 
   /**
    * Runs `work` in its caller's asynchronous context, which `then` keeps.
    * @param group If given, the work runs beside others only after work of the same group has run alone.
    */
-  take<T>(group: unknown, work: (isAlone: boolean) => Promise<T>): Promise<T> {
+  take<T>(group: unknown, deadline: number, work: (isAlone: boolean) => Promise<T>): Promise<T> {
     let start: (isAlone: boolean) => void
     const result = new Promise<boolean>(resolve => start = resolve).then(work)
     this.#waiting.push({
       group,
+      maximumDelay: Math.min(MAXIMUM_DELAY, (deadline - now()) * SPARE_TIME),
       run(isAlone) {
         start(isAlone)
         return result.then(() => true, () => false)
@@ -35,13 +51,35 @@ export class Turns {
   async #drain(): Promise<void> {
     this.#isBusy = true
     for (let first = this.#waiting.shift(); first; first = this.#waiting.shift()) {
-      if (!await first.run(true)) continue
+      if (!await this.#time(first, true)) continue
       const follows = ({ group }: Waiter) => group === undefined || group === first.group
       const followers = this.#waiting.filter(follows)
       this.#waiting = this.#waiting.filter(waiter => !follows(waiter))
-      if (this.overlaps) await Promise.all(followers.map(waiter => waiter.run(false)))
-      else for (const waiter of followers) await waiter.run(false)
+      await this.#follow(followers)
     }
     this.#isBusy = false
+  }
+
+  async #follow(waiters: Waiter[]): Promise<void> {
+    const maximumDelay = waiters.reduce((least, waiter) => Math.min(least, waiter.maximumDelay), Infinity)
+    for (const [index, waiter] of waiters.entries()) {
+      if (this.overlaps ?? this.#usualDuration() * waiters.length > maximumDelay) {
+        await Promise.all(waiters.slice(index).map(other => other.run(false)))
+        return
+      }
+      await this.#time(waiter, false)
+    }
+  }
+
+  async #time(waiter: Waiter, isAlone: boolean): Promise<boolean> {
+    const start = now()
+    const hasSucceeded = await waiter.run(isAlone)
+    if (hasSucceeded) this.#durations = [...this.#durations, now() - start].slice(-TIMED_RUNS)
+    return hasSucceeded
+  }
+
+  /** The first run tells nothing, because it fills the cache. */
+  #usualDuration(): number {
+    return [...this.#durations].sort((a, b) => a - b)[(this.#durations.length >> 1) - 1] ?? 0
   }
 }

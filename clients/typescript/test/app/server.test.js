@@ -89,7 +89,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
       const { sub, n } = JSON.parse(atob(headers.get('Authorization').split('.')[1]))
       return n ? Response.json({ sub }) : problem(401, 'unauthenticated')
     }
-    const table = clientOf(node, { currentToken }).table('t')
+    const table = clientOf(node, { currentToken, overlapCurrentToken: true }).table('t')
     const callers = Array.from({ length: 200 }, (_, call) => `user-${call % users}`)
 
     const rows = await Promise.all(callers.map(user => caller.run(user, () => table.get('k'))))
@@ -99,18 +99,30 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
   })
 }
 
-test('runs of currentToken do not overlap on request', async () => {
-  let [running, most] = [0, 0]
-  async function currentToken() {
-    most = Math.max(most, ++running)
-    await new Promise(setImmediate)
-    running--
-    return jwt('ada')
-  }
-  const table = clientOf(async () => Response.json({}), { currentToken, overlapCurrentToken: false }).table('t')
-  await Promise.all(Array.from({ length: 20 }, () => table.get('k')))
-  assert.equal(most, 1)
-})
+for (const [result, options, milliseconds, overlap] of [
+  ['take turns', {}, () => 5, false],
+  ['take turns behind slow refreshes', {}, run => run % 15 ? 5 : 2000, false],
+  ['overlap if all are slow', {}, () => 30, true],
+  ['overlap if calls have little time', { timeout: 400 }, () => 5, true],
+  ['never overlap on request', { overlapCurrentToken: false }, () => 30, false],
+]) {
+  test(`runs of currentToken ${result}`, async t => {
+    let [time, runs, running, most] = [0, 0, 0, 0]
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    t.mock.method(performance, 'now', () => time)
+    async function currentToken() {
+      const end = time + milliseconds(runs++)
+      most = Math.max(most, ++running)
+      await new Promise(setImmediate)
+      time = Math.max(time, end)
+      running--
+      return jwt('ada')
+    }
+    const table = clientOf(async () => Response.json({}), { currentToken, timeout: 15_000, ...options }).table('t')
+    await Promise.all(Array.from({ length: 20 }, () => table.get('k')))
+    assert.equal(most > 1, overlap)
+  })
+}
 
 test('addColumn sends erase only on request, because older nodes reject it', async () => {
   const sent = []
