@@ -39,6 +39,9 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
 
     private int Width => Array.FindLastIndex(Headings, static heading => heading.Length > 0) + 1;
 
+    private IEnumerable<int> NumericPlaces =>
+        Enumerable.Range(0, Headings.Length).Where(at => CsvNumbers.LooksNumeric(Headings[at]));
+
     private string Text => string.Join(", ", Headings);
 
     /// <summary>
@@ -56,7 +59,13 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             from separator in options.Separator?.ToString() ?? ",;\t|"
             select Read(start, new(line.Index + 1, line.Item, separator, []), key, options)
         ).ToList();
-        var quoted = LinesInQuotes(lines).ToHashSet();
+        var quoted = LinesInQuotes(lines, minCells: 1).ToHashSet();
+        if (lines.TrueForAll(each => each.Filled == 0 || each.Keys.Contains(-1) || quoted.Contains(each.Line)))
+        {
+            // A title's unclosed quote may reach past the header.
+            quoted = [.. LinesInQuotes(lines, minCells: 2)];
+        }
+
         _ = lines.RemoveAll(each => quoted.Contains(each.Line));
         var blank = lines
             .Where(static each => each is { Headings.Length: > 0, Filled: 0 })
@@ -123,14 +132,27 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             return header.Checked(options);
         }
 
-        // Empty lines follow titles, but also divide rows. A header has no numbers, and spells the key as the user
-        // does. If that does not decide, a line with rows directly below it is more likely the header than a title.
+        // Empty lines follow titles, but also divide rows. A row has numbers where the rows above it have them.
+        bool RepeatsNumbers(CsvHeader line) =>
+            blank.Contains(header.NextLine)
+                ? line.Headings.Any(CsvNumbers.LooksNumeric)
+                : lines.Exists(each =>
+                    each.Line > header.Line
+                    && each.Line < line.Line
+                    && each.Separator == line.Separator
+                    && each.NumericPlaces.Intersect(line.NumericPlaces).Any()
+                );
+
+        // A title has the key's heading after a label, as in "Sorted by,id". A header spells it as the user does. If
+        // that does not decide, a line with rows directly below it is more likely the header than a title.
         bool SpellsKey(CsvHeader line) =>
             line.Keys.All(at => key!.Contains(line.Headings[at], StringComparison.Ordinal));
         bool LooksLikeRow(CsvHeader line) =>
-            line.Headings.Any(CsvNumbers.LooksNumeric)
+            RepeatsNumbers(line)
             || (
-                isNamed && (SpellsKey(header) == SpellsKey(line) ? !blank.Contains(header.NextLine) : SpellsKey(header))
+                isNamed
+                && (header.Keys[0] == 0 || header.Filled > 2)
+                && (SpellsKey(header) == SpellsKey(line) ? !blank.Contains(header.NextLine) : SpellsKey(header))
             );
 
         bool FollowsLoneLine(CsvHeader line) =>
@@ -263,7 +285,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
     }
 
     /// <summary>The lines that continue a quoted cell, with any separator that the quotes fit.</summary>
-    private static IEnumerable<int> LinesInQuotes(List<CsvHeader> lines)
+    private static IEnumerable<int> LinesInQuotes(List<CsvHeader> lines, int minCells)
     {
         var nextRecord = 0;
         foreach (var readings in lines.GroupBy(static each => each.Line))
@@ -274,7 +296,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             }
             else
             {
-                nextRecord = readings.Max(static each => each.NextLine);
+                nextRecord = readings.Max(each => each.Headings.Length >= minCells ? each.NextLine : 0);
             }
         }
     }
