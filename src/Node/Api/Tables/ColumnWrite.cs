@@ -50,6 +50,7 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
                     && FormerColumn.Returns(before, column) =>
                 "a definition had only omitted this column, so the rows show their values again. "
                     + "To erase them, drop the column and add it again",
+            _ when Erases && !isNew => "the column exists, so nothing was erased. To erase it, drop it first",
             _ => null,
         };
         return At(revision) is { } changed

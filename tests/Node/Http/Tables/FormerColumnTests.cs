@@ -143,6 +143,17 @@ public sealed class FormerColumnTests
         Assert.DoesNotContain("true", (await node.GetAsync($"{Table}/rows/a")).Text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Erase_of_an_existing_column_warns_that_its_values_stay()
+    {
+        await using var node = await StartAsync("eu");
+        await DefineAsync(node, Flag);
+
+        var repeated = await node.SendAsync("PUT", $"{X}?erase=true", $"{{{Flag}}}");
+
+        Assert.Contains("nothing was erased", repeated["Warning"], StringComparison.Ordinal);
+    }
+
     private static async Task<TestNode> StartWithHiddenAsync(string value, string column)
     {
         var node = await StartAsync("eu");
