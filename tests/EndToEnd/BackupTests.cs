@@ -116,7 +116,7 @@ public sealed class BackupTests : ClusterTests
         await dying.ReadyAsync();
     }
 
-    [Fact, Essential]
+    [Fact, Long]
     public async Task Without_a_leader_a_node_is_backed_up_only_as_it_is()
     {
         Assert.Equal(201, (await Cluster.Nodes[0].Client.PutAsync("a", "1")).Status);

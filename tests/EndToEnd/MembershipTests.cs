@@ -6,7 +6,6 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>A cluster that grows, shrinks and moves while it serves.</summary>
-[Essential]
 public sealed class MembershipTests : ClusterTests
 {
     private protected override int Count => 1;
@@ -14,7 +13,7 @@ public sealed class MembershipTests : ClusterTests
     private protected override string[] Options =>
         ["--snapshot-log", "1MiB", "--snapshot-interval", "1s", "--keep-log", "0"];
 
-    [Fact]
+    [Fact, Essential]
     public async Task Growing_to_five_and_back_to_one_under_load_loses_no_write()
     {
         var ledger = new Ledger();
@@ -41,7 +40,7 @@ public sealed class MembershipTests : ClusterTests
         await Audit.HoldsAsync(Cluster, ledger);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_read_replica_joins_by_a_snapshot_and_stays_one_over_restarts()
     {
         var first = Cluster.Nodes[0];
@@ -75,7 +74,7 @@ public sealed class MembershipTests : ClusterTests
         );
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_member_that_never_came_up_is_removed()
     {
         var first = Cluster.Nodes[0];
@@ -94,7 +93,7 @@ public sealed class MembershipTests : ClusterTests
         Assert.Equal((409, "would-lose-quorum"), (last.Status, last.Code));
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_list_of_members_of_an_earlier_day_keeps_no_node_down()
     {
         var first = Cluster.Nodes[0];
@@ -119,7 +118,7 @@ public sealed class MembershipTests : ClusterTests
         await UntilAsync(members => members.Count(IsVoter) == 3, "still three voters");
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task A_node_that_is_removed_while_it_is_down_says_so_and_stays_down()
     {
         await Cluster.JoinAsync(Cluster.Nodes[0], Options);
@@ -140,7 +139,7 @@ public sealed class MembershipTests : ClusterTests
         }
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Node_that_is_being_rebuilt_asks_the_others_whether_it_is_removed()
     {
         await Cluster.JoinAsync(Cluster.Nodes[0], Options);
@@ -162,7 +161,7 @@ public sealed class MembershipTests : ClusterTests
         await UntilAsync(members => members.Count(IsVoter) == 3, "three voters again");
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Removed_name_is_added_again_only_with_an_empty_folder()
     {
         await Cluster.JoinAsync(Cluster.Nodes[0], Options);
@@ -211,7 +210,7 @@ public sealed class MembershipTests : ClusterTests
         await Cluster.SameStateAsync(1);
     }
 
-    [Fact]
+    [Fact, Essential]
     public async Task A_node_that_is_started_at_other_addresses_tells_the_others()
     {
         await Cluster.JoinAsync(Cluster.Nodes[0], Options);
@@ -237,7 +236,7 @@ public sealed class MembershipTests : ClusterTests
         await Cluster.SameStateAsync(1);
     }
 
-    [Fact]
+    [Fact, Essential]
     public async Task A_folder_of_another_cluster_joins_nothing()
     {
         await using var other = await TestCluster.StartAsync(1);

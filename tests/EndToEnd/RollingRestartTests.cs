@@ -6,10 +6,9 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary><c>raftctl rolling-restart</c>, as built, against a cluster that is written to.</summary>
-[Essential]
 public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTests(shared)
 {
-    [Fact]
+    [Fact, Essential]
     public async Task Three_nodes_are_restarted_under_load_and_no_acknowledged_write_is_lost()
     {
         var ledger = new Ledger();
@@ -47,7 +46,7 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         await Audit.HoldsAsync(Cluster, ledger);
     }
 
-    [Fact]
+    [Fact, Long]
     public async Task Restart_stops_at_a_node_that_is_down_and_goes_on_when_that_is_back()
     {
         var leader = await Cluster.LeaderAsync();

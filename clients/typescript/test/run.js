@@ -1,5 +1,5 @@
 // Tests the package as its users get it: packed, and installed outside the repository. The same scenarios then run on
-// three real nodes in Node.js and in Chromium.
+// three real nodes in Node.js and in Chromium, unless the argument is --unit.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -98,13 +98,15 @@ const server = createServer(serve).listen(0, '127.0.0.1')
 await once(server, 'listening')
 const origin = `http://127.0.0.1:${server.address().port}`
 let cluster, browser
-try {
-  install()
+
+function runUnitTests() {
   const strict = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext', '--skipDefaultLibCheck']
   run('node', [here('../node_modules/typescript/bin/tsc'), ...strict, 'types.ts'])
   const tests = readdirSync(app).filter(name => name.endsWith('.test.js'))
   run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', ...tests])
+}
 
+async function runScenarios() {
   cluster = await startCluster({ origin })
   await runManual(cluster, app)
   const control = controlOf(cluster)
@@ -121,6 +123,12 @@ try {
   } else {
     console.log('skipped: no Chromium was found; install it, or name its program in CHROMIUM')
   }
+}
+
+try {
+  install()
+  runUnitTests()
+  if (!process.argv.includes('--unit')) await runScenarios()
 } finally {
   await browser?.close()
   await cluster?.stop()

@@ -32,7 +32,7 @@ public sealed class BacklogTests : IAsyncLifetime
         _folder.Dispose();
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(int.MaxValue, 0)]
     [InlineData(int.MaxValue, Batch / 2)]
     [InlineData(1, 0)]

@@ -426,7 +426,7 @@ public sealed class IndexTests
         await node.RowAsync("a", """{"s":"x"}""");
         await node.SendAsync("DELETE", "/v1/tables/t/indexes/gone");
 
-        var feed = await node.GetAsync($"/v1/changes?{query}", "Accept: application/json");
+        var feed = await node.GetAsync($"/v1/changes?{query}&wait=1s", "Accept: application/json");
 
         Assert.DoesNotContain("\"$index", feed.Text, StringComparison.Ordinal);
         Assert.Equal(!query.Contains('$'), feed.Text.Contains("\"key\":\"a\"", StringComparison.Ordinal));
