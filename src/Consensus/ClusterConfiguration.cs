@@ -78,10 +78,10 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public const int FirstWithNonce = 6;
 
     /// <summary>
-    /// The oldest state version that is reached only while all members respond. Programs of earlier releases rely on
+    /// The oldest state version that is reached only while all voters respond. Programs of earlier releases rely on
     /// reaching the lower ones while a member is down.
     /// </summary>
-    public const int FirstNeedingAllMembers = 9;
+    public const int FirstNeedingAllVoters = 9;
 
     public const int MaximumMembers = 64;
 

@@ -53,6 +53,9 @@ public sealed record ConsensusOptions
     /// <summary>How long a read replica may be silent before the leader removes it.</summary>
     public TimeSpan ForgetReplicasAfter { get; init; } = TimeSpan.FromMinutes(10);
 
+    /// <summary>How long an outdated copy at a new address waits for its original, which may be rebooting.</summary>
+    internal TimeSpan WaitForOriginal { get; init; } = TimeSpan.FromMinutes(1);
+
     /// <summary>How long a voter of higher priority must be healthy before the leader hands over to it.</summary>
     public TimeSpan HandOverAfter { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -10,6 +10,11 @@ internal static class ExclusionMessages
         $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {local}: "
         + "start the version that it ran before, or a newer one (docs/operate/upgrade.md)";
 
+    /// <summary>The message for a second process with a member's name.</summary>
+    public static string Duplicate(Member member) =>
+        $"another process is already running as {member.Id} at {member.Peer}: to move the member, stop that process "
+        + "first; to make a separate cluster from a copy, run 'raftctl recover' on the copy (docs/operate/members.md)";
+
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because a majority restarted with empty folders or old "
         + "copies: to keep the older data, stop all nodes and run raftctl recover on a folder that has it; to keep the "

@@ -41,6 +41,17 @@ public abstract record MemberChange(string Id)
 
         /// <summary>The zone that its node was started with; empty for none.</summary>
         public string? Zone { get; init; }
+
+        /// <summary>Whether to move the member even if the cluster loses its quorum by that.</summary>
+        public bool IsForced { get; init; }
+
+        /// <summary>Whether the request comes from a node that has started with these addresses.</summary>
+        public bool IsAnnouncement { get; init; }
+
+        /// <summary>The process that the leader found for a member at given addresses; null for none.</summary>
+        internal IReadOnlyDictionary<Member, ProcessStamp?>? Found { get; init; }
+
+        internal Member Moved(Member old) => old with { Url = Url ?? old.Url, Peer = Peer ?? old.Peer };
     }
 
     /// <summary>

@@ -36,6 +36,9 @@ internal enum PeerChannel : byte
     /// <summary>Reports on disks, which must not queue behind a request that waits for one.</summary>
     Disks = 11,
 
-    /// <summary>No requests: the caller only measures how long the handshake takes.</summary>
+    /// <summary>No requests: the caller only tests whether the handshake succeeds, and how long it takes.</summary>
     Timing = 12,
+
+    /// <summary>No requests: the caller only learns which process responds. It may have that member's name.</summary>
+    Identity = 13,
 }

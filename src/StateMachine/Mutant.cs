@@ -105,6 +105,7 @@ public static class Mutant
         .. SiteMutants.All,
         .. DocumentMutants.All,
         .. LeaseMutants.All,
+        .. MemberMutants.All,
         .. UploadMutants.All,
         ProgressBeforeResponse,
         ForgetClaims,

@@ -99,7 +99,8 @@ internal static class MemberCommand
             Description = "The new address for the other nodes.",
             HelpName = "ip:port",
         };
-        var command = new Command("move", "Changes a member's addresses.") { id, url, peer };
+        var force = new Option<bool>("--force") { Description = "Moves it even if the cluster loses its quorum." };
+        var command = new Command("move", "Changes a member's addresses.") { id, url, peer, force };
         command.Validators.Add(result =>
         {
             if (result.GetResult(url) is null && result.GetResult(peer) is null)
@@ -114,7 +115,12 @@ internal static class MemberCommand
                 (context, client) =>
                     client.Members.AlterAsync(
                         context.Parsed.GetRequiredValue(id),
-                        new MemberChange { Url = context.Parsed.GetValue(url), Peer = context.Parsed.GetValue(peer) },
+                        new MemberChange
+                        {
+                            Url = context.Parsed.GetValue(url),
+                            Peer = context.Parsed.GetValue(peer),
+                            Force = context.Parsed.GetValue(force) ? true : null,
+                        },
                         context.Cancellation
                     )
             )

@@ -64,7 +64,7 @@ public sealed class ClusterMembers
 
     /// <summary>
     /// Raises the cluster's state version to the newest, after which a downgrade is no longer possible. It is rejected
-    /// with <c>not-supported</c> while a member is down or runs an older release.
+    /// with <c>not-supported</c> while a voter is down, or a member runs an older release.
     /// </summary>
     /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> FinishUpgradeAsync(CancellationToken cancellation = default) =>

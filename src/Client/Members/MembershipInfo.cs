@@ -95,6 +95,12 @@ public sealed record MemberChange
     /// <summary>The address on which the member listens for other nodes.</summary>
     public string? Peer { get; init; }
 
+    /// <summary>
+    /// Changes the addresses even if the cluster loses its quorum until the member responds at the new ones. Nodes
+    /// before 0.7.0 accept only null.
+    /// </summary>
+    public bool? Force { get; init; }
+
     /// <summary><c>voter</c> or <c>learner</c>.</summary>
     public string? Role { get; init; }
 

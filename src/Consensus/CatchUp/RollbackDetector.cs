@@ -35,6 +35,11 @@ internal sealed partial class RollbackDetector(
     /// </summary>
     public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
 
+    /// <summary>
+    /// Whether this node lacks a term or an entry that it was seen with, and is not being rebuilt anyway.
+    /// </summary>
+    public bool IsBehind(LogMark seen) => isComplete() && (votes.Term < seen.Term || log.LastIndex < seen.Index);
+
     /// <summary>Processes another node's log report.</summary>
     /// <param name="report">What the other node has seen of this node, and what it knows to be committed.</param>
     /// <param name="sharesHistory">Whether the other node certainly has the same history as this node.</param>
@@ -50,9 +55,7 @@ internal sealed partial class RollbackDetector(
                 _floor = _floor with { Committed = report.Committed };
             }
 
-            // No rollback to report: the node is being rebuilt anyway, or it still has the term and the entry that the
-            // witness saw.
-            if (!isComplete() || (votes.Term >= seen.Term && log.LastIndex >= seen.Index))
+            if (!IsBehind(seen))
             {
                 return;
             }

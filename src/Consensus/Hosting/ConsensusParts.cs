@@ -155,7 +155,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             time
         );
         _service = new PeerService(options, core, receiver, Report, Replicas, rows, time);
-        Server = new PeerServer(identity, core.Callers, clocks, options, logger);
+        Server = new PeerServer(identity, core.Callers, core.Clones, clocks, options, logger);
         raft.LeaderChanged += (_, leader) =>
         {
             Report.CountLeader(leader?.Member.Id);
@@ -248,6 +248,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             Removed: (index, message) => Core.ConfigurationWatch.OnRemovalReported(index, message)
         )
         {
+            Process = () => Core.Claim.Process,
+            OnDuplicate = message => Core.Claim.OnDuplicateReported(message),
             HistorySpan = () => HistorySpanOf(options, storage),
             LogReportFor = peer => new LogReport(
                 Committed: MarkOf(storage.Rows.Applied),

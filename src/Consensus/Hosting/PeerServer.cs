@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
 
@@ -21,6 +22,7 @@ namespace RaftCluster.Node.Consensus.Hosting;
 internal sealed partial class PeerServer(
     PeerIdentity identity,
     CallerMembership callers,
+    CloneGate clones,
     PeerClocks clocks,
     ConsensusOptions options,
     ILogger logger
@@ -85,14 +87,36 @@ internal sealed partial class PeerServer(
             return;
         }
 
+        var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
+        if (hello.Channel == PeerChannel.Identity)
+        {
+            // This must not probe the caller in turn, or two nodes would wait for each other.
+            await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello, protocol))));
+            return;
+        }
+
+        if (await CheckProcessAsync(connection, hello) is { } clone)
+        {
+            // The admission of its original must not make this node log the clone again.
+            if (ShouldLog($"{hello.From} {hello.Process.Id}", clone.Message))
+            {
+                Log.Refused(logger, connection.RemoteEndPoint?.ToString(), clone.Message);
+            }
+
+            await served.RespondAsync(
+                new(Frame.Text(clone.IsFinal ? FrameKind.Duplicate : FrameKind.Refusal, clone.Message))
+            );
+            return;
+        }
+
         Admit(connection, hello);
         try
         {
-            var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
-            await served.RespondAsync(new(Frame.Welcome(ExchangeLogReports(hello, protocol))));
+            identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
+            await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello, protocol))));
             served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
             served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);
-            while (await served.ReadAsync() is { } frame)
+            while (await served.ReadAsync() is { } frame && await CheckProcessAsync(connection, hello) is null)
             {
                 if (frame.Kind == FrameKind.Append && hello.Channel is (PeerChannel.Entries or PeerChannel.Heartbeats))
                 {
@@ -195,21 +219,24 @@ internal sealed partial class PeerServer(
     }
 
     /// <summary>
-    /// Takes the caller's log report, and builds the welcome with this node's. A log report says how far its sender has
-    /// seen the receiver's log reach. A receiver that has less learns that its folder was rolled back.
+    /// Builds the welcome. Its log report says how far this node has seen the caller's log reach. A caller that has
+    /// less learns that its folder was rolled back.
     /// </summary>
-    private Frame.WelcomeBody ExchangeLogReports(in Frame.HelloBody hello, ushort protocol)
-    {
-        identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
-        return new Frame.WelcomeBody(
+    private Frame.WelcomeBody CreateWelcome(in Frame.HelloBody hello, ushort protocol) =>
+        new(
             clocks.WallClockMs,
             protocol,
             identity.StateVersion,
             identity.HistorySpan(),
             clocks.ClusterTimeMs,
             identity.LogReportFor(hello.From)
-        );
-    }
+        )
+        {
+            Process = identity.Process(),
+        };
+
+    private ValueTask<CloneRejection?> CheckProcessAsync(ConnectionContext connection, in Frame.HelloBody hello) =>
+        clones.CheckAsync(hello.From, hello.Process, hello.Configuration, connection.ConnectionClosed);
 
     /// <summary>Checks, before each frame, what may have changed since the handshake.</summary>
     private void ThrowIfNoLongerServed(ConnectionContext connection, in Frame.HelloBody hello)
@@ -299,9 +326,10 @@ internal sealed partial class PeerServer(
                 identity.NodeId,
                 hello.From
             ),
+            _ when hello.Channel == PeerChannel.Identity => null,
             _ when hello.From == identity.NodeId
                     || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
-                $"{hello.From} is not another member of this cluster",
+                HelloRejection.NotAnotherMember(hello.From),
             _ when _handler is null => $"{identity.NodeId} {HelloRejection.StartingOrStopping}",
             _ => null,
         };

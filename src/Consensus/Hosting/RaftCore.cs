@@ -34,7 +34,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     // Does the leader's automatic work on the members, such as promoting a learner.
     private readonly MembershipManager _membershipManager;
 
-    /// <param name="linkTo">Creates the link to another member. It is first called when the core starts.</param>
+    /// <param name="linkTo">Creates a link to a member. The constructor does not call it.</param>
     /// <param name="random">Returns random numbers from 0 up to 1.</param>
     /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line.</param>
     /// <remarks>
@@ -205,6 +205,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
+        Clones = new CloneGate(peers, Callers);
+        Claim = new NameClaim(options, Callers, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin);
         Membership = new MembershipChanges(
@@ -217,6 +219,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             configurations,
             peers,
             membershipRules,
+            Claim,
             adopt: ConfigurationWatch.AdoptAsync,
             handOver: cancellation => LeadershipChanges.HandOverAsync(to: null, cancellation),
             options.StateVersion,
@@ -327,6 +330,10 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Tells whether a node that connects is a member, a removed one or a stranger.</summary>
     public CallerMembership Callers { get; }
 
+    public CloneGate Clones { get; }
+
+    public NameClaim Claim { get; }
+
     /// <summary>Tells the library which members vote, and detects this node's removal.</summary>
     public ConfigurationWatch ConfigurationWatch { get; }
 
@@ -409,6 +416,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private async Task StopElectionsAsync()
     {
         Detector.Dispose();
+        await Claim.DisposeAsync();
         await DiskWatch.DisposeAsync();
         await Reachability.DisposeAsync();
         await Elector.DisposeAsync();

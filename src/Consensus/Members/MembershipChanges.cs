@@ -28,6 +28,7 @@ internal sealed partial class MembershipChanges(
     ConfigurationStore configurations,
     PeerTable peers,
     MembershipRules rules,
+    NameClaim claim,
     Func<ClusterConfiguration?, Task> adopt,
     Func<CancellationToken, ValueTask<LeadershipResult>> handOver,
     int stateVersion,
@@ -101,7 +102,12 @@ internal sealed partial class MembershipChanges(
 
             // 1. Check that the rules allow the change.
             var preparedUnder = configurations.Newest(log);
-            var decision = await DecideAsync(change, cancellation);
+            change = change is MemberChange.Alter alter ? await ProbeAsync(alter, cancellation) : change;
+            if (await DecideAsync(change, cancellation) is not { } decision)
+            {
+                return new MembershipResponse.NotLeader();
+            }
+
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
                 return await FinishWithoutProposalAsync(change, decision, cancellation);
@@ -167,44 +173,6 @@ internal sealed partial class MembershipChanges(
     }
 
     /// <summary>
-    /// Decides on a change. A rejection due to a member's state is retried briefly if the next heartbeat may change
-    /// that state: a new leader has not heard from all members yet, and a member may have just caught up or restarted.
-    /// </summary>
-    private async ValueTask<MembershipDecision> DecideAsync(MemberChange change, CancellationToken cancellation)
-    {
-        var started = time.GetTimestamp();
-        while (true)
-        {
-            var view = View;
-            var decision = rules.Decide(view, change);
-            var mayStateChange =
-                view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyMemberUnsettled(view));
-            var dependsOnMembers =
-                decision is MembershipDecision.Reject
-                {
-                    Reason: MembershipRejection.WouldLoseQuorum
-                        or MembershipRejection.LearnerBehind
-                        or MembershipRejection.MembersTooOld,
-                };
-
-            // A member that was stopped a moment ago still counts as responding, so wait for its next heartbeat.
-            var awaitsContact = MembershipRules
-                .MustRespond(view, change, decision)
-                .Any(id => view.HealthOf(id).LastContact > time.GetElapsedTime(started));
-            if (awaitsContact)
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-            else if (!dependsOnMembers || !mayStateChange || cancellation.IsCancellationRequested)
-            {
-                return decision;
-            }
-
-            await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-    }
-
-    /// <summary>
     /// Before a voter goes, has the others sync. Heartbeats need no disk, so in an idle cluster a voter passes for
     /// healthy until it has noticed a hang itself.
     /// </summary>
@@ -259,15 +227,6 @@ internal sealed partial class MembershipChanges(
 
         return false;
     }
-
-    // Whether a member that responded recently is recovering or has just failed a request, so that its state may soon
-    // change.
-    private bool IsAnyMemberUnsettled(MembershipView view) =>
-        view.Current.Members.Any(member =>
-            view.HealthOf(member.Id) is var health
-            && health.LastContact <= settleTime
-            && (health.IsRecovering || health.HasFailed)
-        );
 
     /// <summary>
     /// Whether this node leads in the term, and has committed an entry in it. Only then does it know which earlier
@@ -364,8 +323,7 @@ internal sealed partial class MembershipChanges(
         {
             // First have a majority confirm this leader. One that is cut off would append an entry whose outcome nobody
             // knows.
-            var confirming = replicator.Current?.ConfirmAsync(progress.Committed);
-            if (confirming is null || !await confirming.WaitAsync(cancellation))
+            if (!await ConfirmLeadershipAsync(cancellation))
             {
                 throw new NotLeaderException();
             }

@@ -22,6 +22,12 @@ internal sealed partial class MembershipRules
                     MembershipRejection.MemberExists,
                     $"there is a member {joining.Id}, which is no read replica; give the replica another name"
                 );
+            case { IsReplica: false } running when Responds(view, running.Id):
+                return Reject(
+                    MembershipRejection.MemberExists,
+                    $"there is a member {running.Id} at {running.Member.Url} and {running.Member.Peer}, "
+                        + "and it is running; give a new node a new name"
+                );
             case { IsReplica: false } other:
                 return Reject(
                     MembershipRejection.MemberExists,

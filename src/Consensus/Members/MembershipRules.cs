@@ -104,7 +104,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         {
             return Reject(
                 MembershipRejection.MembersTooOld,
-                $"the state version can rise only while all members respond: start or remove {string.Join(", ", down)}"
+                $"the state version can rise only while all voters respond: start or remove {string.Join(", ", down)}"
             );
         }
 
@@ -134,21 +134,19 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
     }
 
     /// <summary>
-    /// The members that must be running for a decision that raises the state version. One that is down may be in the
+    /// The voters that must be running for a decision that raises the state version. One that is down may be in the
     /// middle of a rollback, and could not start again. A new cluster gets more than was requested, but no more than
     /// the release that created it has, so only the requested version counts.
     /// </summary>
-    public static IEnumerable<string> MustRespond(
+    private static IEnumerable<string> MustRespond(
         MembershipView view,
         MemberChange change,
         MembershipDecision decision
     ) =>
         decision is MembershipDecision.Propose { Next.StateVersion: var next }
         && next > view.Current.StateVersion
-        && ((change as MemberChange.Raise)?.StateVersion ?? next) >= ClusterConfiguration.FirstNeedingAllMembers
-            ? view
-                .Current.Members.Where(member => !member.IsReplica && member.Id != view.Leader)
-                .Select(member => member.Id)
+        && ((change as MemberChange.Raise)?.StateVersion ?? next) >= ClusterConfiguration.FirstNeedingAllVoters
+            ? view.Current.Voters.Select(member => member.Id)
             : [];
 
     /// <summary>Older releases can't read priorities or read replicas, so the first raises the state version.</summary>
@@ -314,7 +312,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
 
     private static ConfiguredMember WithChanges(ConfiguredMember old, MemberChange.Alter alter)
     {
-        var member = old.Member with { Url = alter.Url ?? old.Member.Url, Peer = alter.Peer ?? old.Member.Peer };
+        var member = alter.Moved(old.Member);
 
         // A demoted voter gets manual promotion by default, or the leader would promote it again at once.
         var isDemotion = alter.Role == MemberRole.Learner && old.IsVoter;
@@ -345,12 +343,9 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             );
         }
 
-        if (CheckAddresses(view, altered) is { } taken)
-        {
-            return taken;
-        }
-
-        return DecideRole(view, old, altered, view.Current.With(altered));
+        return altered.Member == old.Member
+            ? DecideRole(view, old, altered, view.Current.With(altered))
+            : DecideMove(view, old, altered, alter);
     }
 
     /// <summary>Checks whether an altered member may gain or lose its vote.</summary>

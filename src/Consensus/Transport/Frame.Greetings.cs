@@ -32,7 +32,10 @@ internal static partial class Frame
         int StateVersion,
         HistorySpan HistorySpan = default,
         LogReport LogReport = default
-    );
+    )
+    {
+        public ProcessStamp Process { get; init; } = ProcessStamp.Unknown;
+    }
 
     /// <summary>The called node's response to a hello.</summary>
     /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
@@ -50,7 +53,10 @@ internal static partial class Frame
         HistorySpan HistorySpan = default,
         long Time = 0,
         LogReport LogReport = default
-    );
+    )
+    {
+        public ProcessStamp Process { get; init; } = ProcessStamp.Unknown;
+    }
 
     public static byte[] Hello(in HelloBody hello)
     {
@@ -69,7 +75,7 @@ internal static partial class Frame
         body.I64(hello.HistorySpan.FirstWriteTime);
         body.I64(hello.HistorySpan.LastWriteTime);
         body.I64(hello.HistorySpan.EntriesBeforeFirstWrite);
-        foreach (var number in TrailerOf(hello.HistorySpan, hello.LogReport))
+        foreach (var number in TrailerOf(hello.HistorySpan, hello.LogReport, hello.Process))
         {
             body.I64(number);
         }
@@ -112,7 +118,12 @@ internal static partial class Frame
             HistorySpan = ReadHistorySpan(ref reader),
         };
         var (historyId, report) = ReadTrailer(ref reader);
-        return hello with { HistorySpan = hello.HistorySpan with { HistoryId = historyId }, LogReport = report };
+        return hello with
+        {
+            HistorySpan = hello.HistorySpan with { HistoryId = historyId },
+            LogReport = report,
+            Process = ReadProcess(ref reader),
+        };
     }
 
     public static byte[] Welcome(in WelcomeBody welcome) =>
@@ -126,7 +137,7 @@ internal static partial class Frame
                 welcome.HistorySpan.LastWriteTime,
                 welcome.HistorySpan.EntriesBeforeFirstWrite,
                 welcome.Time,
-                .. TrailerOf(welcome.HistorySpan, welcome.LogReport),
+                .. TrailerOf(welcome.HistorySpan, welcome.LogReport, welcome.Process),
             ]
         );
 
@@ -142,7 +153,12 @@ internal static partial class Frame
             Time: reader.Remaining > 0 ? reader.I64() : 0
         );
         var (historyId, report) = ReadTrailer(ref reader);
-        return welcome with { HistorySpan = welcome.HistorySpan with { HistoryId = historyId }, LogReport = report };
+        return welcome with
+        {
+            HistorySpan = welcome.HistorySpan with { HistoryId = historyId },
+            LogReport = report,
+            Process = ReadProcess(ref reader),
+        };
     }
 
     /// <summary>
@@ -152,20 +168,29 @@ internal static partial class Frame
         reader.Remaining >= 3 * sizeof(long) ? new HistorySpan(reader.I64(), reader.I64(), reader.I64()) : default;
 
     /// <summary>
-    /// The optional end of both frames: the history's id and the log report; empty if neither is known. Nodes before
-    /// version 0.4.0 neither send nor read it.
+    /// The optional end of both frames: the history's id and the log report (since 0.4.0), and the process stamp
+    /// (since 0.7.0). Unknown parts are omitted from the end.
     /// </summary>
-    private static long[] TrailerOf(HistorySpan span, LogReport report) =>
-        span.HistoryId == 0 && report == default
-            ? []
-            :
-            [
-                unchecked((long)span.HistoryId),
-                report.Committed.Term,
-                report.Committed.Index,
-                report.Seen.Term,
-                report.Seen.Index,
-            ];
+    private static long[] TrailerOf(HistorySpan span, LogReport report, ProcessStamp process)
+    {
+        long[] history =
+        [
+            unchecked((long)span.HistoryId),
+            report.Committed.Term,
+            report.Committed.Index,
+            report.Seen.Term,
+            report.Seen.Index,
+        ];
+        if (process != ProcessStamp.Unknown)
+        {
+            return [.. history, unchecked((long)process.Id), unchecked((long)process.AddressHash)];
+        }
+
+        return span.HistoryId == 0 && report == default ? [] : history;
+    }
+
+    private static ProcessStamp ReadProcess(ref SpanReader reader) =>
+        reader.Remaining >= 2 * sizeof(long) ? new ProcessStamp(reader.U64(), reader.U64()) : ProcessStamp.Unknown;
 
     private static (ulong HistoryId, LogReport LogReport) ReadTrailer(ref SpanReader reader)
     {

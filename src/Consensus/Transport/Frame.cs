@@ -36,6 +36,9 @@ internal enum FrameKind : byte
     // Sent ahead of the response while a long request is still arriving, so that the caller does not time out.
     Receiving = 18,
 
+    // Another process responds under the caller's name.
+    Duplicate = 19,
+
     // The caller is no longer a member.
     Removed = 20,
 

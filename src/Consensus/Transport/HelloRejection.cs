@@ -5,6 +5,8 @@ internal static class HelloRejection
 {
     public const string StartingOrStopping = "is starting or stopping";
 
+    public static string NotAnotherMember(string caller) => $"{caller} is not another member of this cluster";
+
     /// <summary>
     /// Whether a rejection only says that the node is starting or stopping, which is not worth a warning.
     /// </summary>

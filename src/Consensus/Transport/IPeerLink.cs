@@ -28,6 +28,22 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// </summary>
     bool SupportsStreaming => false;
 
+    /// <summary>The process that this link talks to, as of the last handshake; null for none.</summary>
+    ProcessStamp? Process => null;
+
+    /// <summary>Whether a connection to that process is open. Its machine may have failed without notice.</summary>
+    bool ReachesProcess => false;
+
+    /// <summary>
+    /// Finds out, on a new connection, which process responds under the member's name at its configured address; null
+    /// for none. The result becomes <see cref="Process"/>.
+    /// </summary>
+    Task<ProcessStamp?> IdentifyAsync() => Task.FromResult<ProcessStamp?>(null);
+
+    /// <summary>Performs one handshake, in which the other node may reject this process as a duplicate.</summary>
+    /// <returns>How far it has seen this member's log reach; the default if the handshake fails.</returns>
+    Task<LogMark> IntroduceAsync() => Task.FromResult<LogMark>(default);
+
     /// <summary>
     /// The duration of the quickest recent call on a channel; zero before the first. It is available for the channels
     /// of entries, read index queries, proposals, disks and replicas.

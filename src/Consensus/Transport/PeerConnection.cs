@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net;
 using System.Net.Sockets;
 
 namespace RaftCluster.Node.Consensus.Transport;
@@ -59,6 +60,9 @@ internal sealed partial class PeerConnection(
 
     /// <summary>The duration of the quickest recent call; zero before the first.</summary>
     public TimeSpan RoundTrip => _roundTrip.Value;
+
+    public bool IsOpen =>
+        Volatile.Read(ref _pipeline) is { } pipeline && pipeline.Welcome.Process == host.Process && !pipeline.IsClosed;
 
     /// <summary>
     /// Sends a frame and awaits the response. While the connection lasts, frames are sent in the order of the calls.
@@ -123,6 +127,46 @@ internal sealed partial class PeerConnection(
         await attempt.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         token.ThrowIfCancellationRequested();
         return attempt.IsCompletedSuccessfully;
+    }
+
+    /// <inheritdoc cref="IPeerLink.IdentifyAsync"/>
+    public async Task<ProcessStamp?> IdentifyAsync()
+    {
+        var known = host.Process;
+        try
+        {
+            using var pipeline = await ConnectAsync(PeerChannel.Identity, connectLimit.Value);
+            return pipeline.Welcome.Process;
+        }
+        catch (UnexpectedFrameException rejection) when (rejection.Message == HelloRejection.NotAnotherMember(to.Id))
+        {
+            // Before 0.7.0, this is a node's response to a caller with its own name, cluster and history.
+            return ProcessStamp.Unknown;
+        }
+        catch (Exception lost) when (IsTimeoutOrBrokenConnection(lost))
+        {
+            // The process is gone, unless another channel has reached one meanwhile.
+            if (ReferenceEquals(host.Process, known))
+            {
+                host.Process = null;
+            }
+
+            return null;
+        }
+    }
+
+    /// <inheritdoc cref="IPeerLink.IntroduceAsync"/>
+    public async Task<LogMark> IntroduceAsync()
+    {
+        try
+        {
+            using var pipeline = await ConnectAsync(PeerChannel.Timing, connectLimit.Value);
+            return pipeline.Welcome.LogReport.Seen;
+        }
+        catch (Exception lost) when (IsTimeoutOrBrokenConnection(lost))
+        {
+            return default;
+        }
     }
 
     public void Dispose()
@@ -237,9 +281,15 @@ internal sealed partial class PeerConnection(
         using var expiry = new TimeLimit(stepLimit, clocks.Local, _closing.Token);
         var token = expiry.Token;
         PeerSocket? connecting = null;
+        EndPoint? remote = null;
         try
         {
-            connecting = await PeerSocket.ConnectAsync(host, token);
+            connecting =
+                purpose == PeerChannel.Identity
+                    ? await PeerSocket.ConnectToOwnAddressAsync(host, token)
+                    : await PeerSocket.ConnectAsync(host, token);
+            remote = connecting.Remote;
+
             // The hello gets the time of two round trips. TLS, where it is used, adds its own limit.
             expiry.CancelAfter(stepLimit * 2);
             if (protection?.Covers(to) == true)
@@ -257,14 +307,26 @@ internal sealed partial class PeerConnection(
                 Timeout.InfiniteTimeSpan,
                 token
             );
-            AcceptWelcome(connecting, pipeline.Welcome, sentAt);
+            host.RecordSuccess(remote);
+            host.Process = pipeline.Welcome.Process;
+            // A probe may reach a clone, or run before this node has started.
+            if (purpose == channel)
+            {
+                AcceptWelcome(pipeline.Welcome, sentAt);
+            }
+
             connectLimit.RecordHandshake(Stopwatch.GetElapsedTime(startedAt));
             return pipeline;
         }
         catch (Exception failure)
         {
             connecting?.Dispose();
-            host.RecordFailure();
+            if (purpose == PeerChannel.Identity)
+            {
+                throw;
+            }
+
+            host.RecordFailure(remote);
             if (failure is UnexpectedFrameException rejection)
             {
                 throw ReportRejection(rejection);
@@ -288,16 +350,18 @@ internal sealed partial class PeerConnection(
             identity.HistorySpan(),
             // The log report: how far this node has seen the other's log reach, by which that detects a rollback.
             identity.LogReportFor(to.Id)
-        );
+        )
+        {
+            Process = identity.Process(),
+        };
 
     /// <summary>
-    /// Passes on what the handshake has shown: a working address, the other node's wall clock and cluster time, and its
+    /// Passes on what the handshake has shown: the other node's wall clock and cluster time, and its
     /// log report about this node's log. <paramref name="helloSentAt"/> is the timestamp of the hello.
     /// </summary>
-    private void AcceptWelcome(PeerSocket socket, Frame.WelcomeBody welcome, long helloSentAt)
+    private void AcceptWelcome(Frame.WelcomeBody welcome, long helloSentAt)
     {
         _lastRejection = null;
-        host.RecordSuccess(socket.Remote);
         clocks.Observe(to.Id, welcome.Clock, helloSentAt, welcome.Time);
         identity.OnLogReport?.Invoke(to.Id, welcome.HistorySpan, welcome.LogReport);
         onWelcome(welcome);
@@ -321,6 +385,10 @@ internal sealed partial class PeerConnection(
         {
             identity.Removed(removedBy, rejection);
         }
+        else if (frame.Kind == FrameKind.Duplicate)
+        {
+            identity.OnDuplicate?.Invoke(rejection);
+        }
 
         return new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {rejection}");
     }
@@ -337,7 +405,11 @@ internal sealed partial class PeerConnection(
         var pipeline = Volatile.Read(ref _pipeline);
         if (
             pipeline is null
-            || !(pipeline.IsClosed || pipeline.Welcome.HistorySpan.Contradicts(identity.HistorySpan()))
+            || !(
+                pipeline.IsClosed
+                || pipeline.Welcome.Process != host.Process
+                || pipeline.Welcome.HistorySpan.Contradicts(identity.HistorySpan())
+            )
         )
         {
             return pipeline;

@@ -47,6 +47,12 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     public PeerHost? Alternative { private get; init; }
 
     /// <summary>
+    /// The process that responded last; null for none. Connections to any other one are dropped, so that the channels
+    /// of a link never count two processes as one member.
+    /// </summary>
+    public ProcessStamp? Process { get; set; }
+
+    /// <summary>
     /// Records a successful handshake. After one at the configured address, the alternative is never tried again.
     /// </summary>
     /// <param name="remote">
@@ -63,8 +69,15 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// <summary>
     /// Records that no node, or the wrong one, responded. The next attempt starts with the other address.
     /// </summary>
-    public void RecordFailure() =>
+    /// <param name="remote">The remote end, if the handshake failed. It may belong to another cluster.</param>
+    public void RecordFailure(EndPoint? remote = null)
+    {
         _prefersAlternative = Alternative is not null && !_isConfiguredAddressConfirmed && !_prefersAlternative;
+        if (remote is IPEndPoint wrong && Array.IndexOf(_lastAddresses ?? [], wrong.Address) is >= 0 and var position)
+        {
+            Volatile.Write(ref _firstToTry, position + 1);
+        }
+    }
 
     /// <summary>Connects.</summary>
     /// <param name="token">Cancels the attempt. The next one then starts with another address.</param>
@@ -95,7 +108,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     }
 
     /// <summary>Connects to this address, trying each IP address of a DNS name in turn.</summary>
-    private async ValueTask<Socket> ConnectToOwnAddressAsync(CancellationToken token)
+    public async ValueTask<Socket> ConnectToOwnAddressAsync(CancellationToken token)
     {
         var addresses = address.Ip is { } ip ? [ip] : await GetIpAddressesAsync(token);
         SocketException? failed = null;

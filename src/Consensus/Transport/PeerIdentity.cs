@@ -15,6 +15,11 @@ internal readonly record struct PeerIdentity(
     Action<long, string> Removed
 )
 {
+    public Func<ProcessStamp> Process { get; init; } = static () => ProcessStamp.Unknown;
+
+    /// <summary>Called with the message when another node reports that a different process has this name.</summary>
+    public Action<string>? OnDuplicate { get; init; }
+
     /// <summary>
     /// Returns this node's history span: the times of its history's first and last write. They distinguish two
     /// histories with the same cluster id, as when a majority has restarted with empty folders.

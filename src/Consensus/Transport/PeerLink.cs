@@ -30,6 +30,7 @@ internal sealed class PeerLink : IPeerLink
     private readonly PeerConnection _proposals;
     private readonly PeerConnection _disks;
     private readonly PeerConnection[] _replicaConnections;
+    private readonly PeerHost _host;
     private readonly TimeSpan _callTimeout;
     private readonly ConnectLimit _connectLimit;
 
@@ -50,7 +51,7 @@ internal sealed class PeerLink : IPeerLink
         {
             Peer = options.Route(to),
         };
-        var host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
+        var host = _host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
             Alternative =
                 options.AlternativeAddress(to.Id) is { } other && other != to.Peer
@@ -95,6 +96,14 @@ internal sealed class PeerLink : IPeerLink
     public bool AcceptsProposals => _protocol >= Frame.FirstWithProposals;
 
     public bool SupportsStreaming => _protocol >= Frame.FirstWithStreaming;
+
+    public ProcessStamp? Process => _host.Process;
+
+    public bool ReachesProcess => _votes.IsOpen || _entries.IsOpen || _queries.IsOpen;
+
+    public Task<ProcessStamp?> IdentifyAsync() => _queries.IdentifyAsync();
+
+    public Task<LogMark> IntroduceAsync() => _queries.IntroduceAsync();
 
     public TimeSpan RoundTripOf(PeerChannel channel) =>
         channel switch

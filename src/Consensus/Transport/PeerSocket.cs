@@ -24,6 +24,10 @@ internal sealed class PeerSocket : IDisposable
     public static async ValueTask<PeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
         new(await host.ConnectAsync(token));
 
+    /// <inheritdoc cref="PeerHost.ConnectToOwnAddressAsync"/>
+    public static async ValueTask<PeerSocket> ConnectToOwnAddressAsync(PeerHost host, CancellationToken token) =>
+        new(await host.ConnectToOwnAddressAsync(token));
+
     /// <summary>
     /// Runs the TLS handshake, in which the other end must prove that it is the member <paramref name="to"/>. All later
     /// traffic is encrypted.

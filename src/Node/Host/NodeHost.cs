@@ -128,7 +128,9 @@ internal sealed partial class NodeHost(
                 logging,
                 time
             );
-            return await ServeAsync(storage, space, consensus, audit);
+            return await consensus.Core.Claim.MayStartAsync(stop.Token)
+                ? await ServeAsync(storage, space, consensus, audit)
+                : null;
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
         {
@@ -208,6 +210,12 @@ internal sealed partial class NodeHost(
 
             // Both ports are open. Start consensus and the background work, which runs until it is disposed of.
             await consensus.StartAsync();
+            if (options.Listen is not null)
+            {
+                // Without --listen, the bind has proved that the advertised address is this process's.
+                consensus.Core.Claim.Start();
+            }
+
             leases.Start();
             await using var tokens = new TokenSweep(api.Node);
             await using var indexes = new IndexBuilder(api.Node);

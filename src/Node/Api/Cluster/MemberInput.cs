@@ -12,6 +12,8 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class MemberInput
 {
+    private static readonly string[] _moveFlags = ["force", "self"];
+
     private static readonly string[] _fields =
     [
         "id",
@@ -24,9 +26,10 @@ internal static class MemberInput
         "weight",
         "replica",
         "nodeZone",
+        .. _moveFlags,
     ];
 
-    /// <summary>Reads the fields of a body. All except weight, priority and replica must be strings.</summary>
+    /// <summary>Reads the fields of a body. All except the numbers and the flags must be strings.</summary>
     public static Problem? ReadFields(byte[] body, out Dictionary<string, string> fields)
     {
         fields = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -37,7 +40,7 @@ internal static class MemberInput
             var values = _fields.ToDictionary(
                 name => name,
                 name =>
-                    name is "weight" or "priority" or "replica"
+                    name is "weight" or "priority" or "replica" or "force" or "self"
                         ? reader.Optional(name)?.GetRawText()
                         : reader.Text(name)
             );
@@ -50,7 +53,7 @@ internal static class MemberInput
 
             // Keep only the fields that the body has.
             fields = json.RootElement.EnumerateObject().ToDictionary(field => field.Name, field => values[field.Name]!);
-            return null;
+            return CheckMoveFlags(fields, isMove: fields.ContainsKey("url") || fields.ContainsKey("peer"));
         }
         catch (JsonException exception)
         {
@@ -68,6 +71,11 @@ internal static class MemberInput
         if ((Require(fields, "id") ?? Require(fields, "url") ?? Require(fields, "peer")) is { } missing)
         {
             return missing;
+        }
+
+        if (CheckMoveFlags(fields, isMove: false) is { } badFlag)
+        {
+            return badFlag;
         }
 
         if (SpecifiesPlacement(fields))
@@ -207,6 +215,8 @@ internal static class MemberInput
             Role = role,
             Promotion = promotion,
             Priority = priority,
+            IsForced = fields.GetValueOrDefault("force") == "true",
+            IsAnnouncement = fields.GetValueOrDefault("self") == "true",
         };
         return null;
     }
@@ -232,6 +242,12 @@ internal static class MemberInput
         value = number;
         return null;
     }
+
+    private static Problem? CheckMoveFlags(Dictionary<string, string> fields, bool isMove) =>
+        Array.Find(_moveFlags, flag => fields.TryGetValue(flag, out var text) && !(isMove && text is "true" or "false"))
+            is { } name
+            ? Problem.Malformed(name, $"{name} is true or false, and applies only to a change of url or peer")
+            : null;
 
     private static Problem? ReadNodeZone(Dictionary<string, string> fields, out string? zone)
     {

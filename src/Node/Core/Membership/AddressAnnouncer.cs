@@ -69,6 +69,11 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
                         return;
                     }
 
+                    if (reply is MembersReply.Rejected { Code: "member-exists" } duplicate)
+                    {
+                        FailStop.Now(ExitCode.JoinRejected, duplicate.Reason);
+                    }
+
                     var why = reply is MembersReply.Rejected rejected
                         ? rejected.Reason
                         : ((MembersReply.Retryable)reply).Reason;

@@ -150,7 +150,8 @@ internal sealed record JoinBody(
     string? Promote,
     int? Priority = null,
     bool? Replica = null,
-    string? NodeZone = null
+    string? NodeZone = null,
+    bool? Self = null
 );
 
 /// <summary>The fields of an error response that a calling node reads.</summary>

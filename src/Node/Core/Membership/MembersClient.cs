@@ -23,7 +23,7 @@ internal abstract record MembersReply
 
     /// <summary>The request was rejected.</summary>
     /// <param name="ByNode">Whether a node rejected it, rather than an intermediary such as a proxy.</param>
-    public sealed record Rejected(string Reason, bool ByNode = false) : MembersReply;
+    public sealed record Rejected(string Reason, bool ByNode = false, string? Code = null) : MembersReply;
 }
 
 /// <summary>
@@ -80,14 +80,17 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
 
     /// <summary>Changes this node's addresses in the membership.</summary>
-    public Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token) =>
-        SendAsync(
-            HttpMethod.Patch,
-            url,
-            $"/v1/members/{options.Node}",
-            new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null),
-            token
-        );
+    public async Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token)
+    {
+        var target = $"/v1/members/{options.Node}";
+        var body = new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null);
+        var reply = await SendAsync(HttpMethod.Patch, url, target, body with { Self = true }, token);
+
+        // Earlier releases reject that field.
+        return reply is MembersReply.Rejected { Code: "malformed" }
+            ? await SendAsync(HttpMethod.Patch, url, target, body, token)
+            : reply;
+    }
 
     public Task<MembersReply> SetPriorityAsync(Uri url, NodeOptions options, CancellationToken token) =>
         SendAsync(
@@ -184,6 +187,6 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         // An unknown outcome is retried too, because joining is idempotent.
         return (int)status >= 500 || problem is { Retryable: true }
             ? new MembersReply.Retryable(why, ByNode: problem?.Code is not null, session)
-            : new MembersReply.Rejected(why, ByNode: problem?.Code is not null);
+            : new MembersReply.Rejected(why, ByNode: problem?.Code is not null, problem?.Code);
     }
 }

@@ -40,6 +40,8 @@ internal static class MemberSpec
         ObjectOf(
                 Optional("url", _url),
                 Optional("peer", _peer),
+                Optional("force", Bool, "With url or peer: moves the member even if the cluster loses its quorum."),
+                Optional("self", Bool, "A node sends true with its own url and peer, so that a clone is rejected."),
                 Optional("role", WordsOf<MemberRole>()),
                 Optional("promote", _promote),
                 Optional("nodeZone", Text, NodeZone),
@@ -104,6 +106,7 @@ internal static class MemberSpec
             Problems =
             [
                 NoSuchMember,
+                MemberExists,
                 AddressTaken,
                 LearnerBehind,
                 TooManyMembers,
@@ -117,7 +120,8 @@ internal static class MemberSpec
     public static EndpointSpec FinishUpgrade() =>
         new("finishUpgrade", "Raises the state version to the newest.")
         {
-            Description = "Every member must be up and run the newest version. Older ones can't run afterwards.",
+            Description =
+                "All voters must be up, and all members must run the newest version. Older ones can't run afterwards.",
             Parameters = RequestHeaders.OfLeader,
             Responses = [new(200, "The cluster has the newest state version.", Body.Json(_members))],
             Problems = [ChangeInProgress, NotSupported, CommitTimeout],

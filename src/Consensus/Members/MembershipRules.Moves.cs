@@ -1,0 +1,109 @@
+namespace RaftCluster.Node.Consensus.Members;
+
+/// <content>Decides on a change of a member's addresses, by which processes respond at the old and the new ones.</content>
+internal sealed partial class MembershipRules
+{
+    /// <summary>The names and addresses that the leader must probe for <see cref="MemberChange.Alter.Found"/>.</summary>
+    public static Member[] ProbesFor(MembershipView view, MemberChange.Alter move)
+    {
+        if (view.Current.Find(move.Id) is not { } old || move.Moved(old.Member) == old.Member)
+        {
+            return [];
+        }
+
+        var moved = old with { Member = move.Moved(old.Member) };
+        Member[] holders = [.. HoldersOfAddresses(view, moved).Select(holder => holder.Member)];
+
+        // A stopped member moves to free addresses at once, without waiting for a machine that is gone.
+        var isDown = old.Id != view.Leader && view.HealthOf(old.Id).HasFailed;
+        return isDown && holders.Length == 0 ? [] : [old.Member, moved.Member, .. holders];
+    }
+
+    private static IEnumerable<ConfiguredMember> HoldersOfAddresses(MembershipView view, ConfiguredMember moved) =>
+        view.Current.Members.Where(other => other.Id != moved.Id && SharesAddress(other, moved));
+
+    private static ProcessStamp? FoundAt(MemberChange.Alter move, ConfiguredMember member) =>
+        move.Found?.GetValueOrDefault(member.Member);
+
+    private MembershipDecision DecideMove(
+        MembershipView view,
+        ConfiguredMember old,
+        ConfiguredMember moved,
+        MemberChange.Alter move
+    )
+    {
+        // One process may respond at both addresses, as when it changes from an IP address to a DNS name. And a
+        // firewall may hide a clone from the leader, so that only its announcement reveals it.
+        var (atOld, atNew) = (FoundAt(move, old), FoundAt(move, moved));
+        var isClone =
+            atOld is not null
+            && ((atNew is not null && atNew != atOld) || (move.IsAnnouncement && !atOld.Advertises(moved.Member)));
+#if CHAOS
+        isClone &= !StateMachine.Mutant.Is(StateMachine.MemberMutants.MoveToClone);
+#endif
+        if (isClone)
+        {
+            return Reject(MembershipRejection.MemberExists, ExclusionMessages.Duplicate(old.Member));
+        }
+
+        var next = WithSwaps(view, old, moved, move);
+        if (CheckAddresses(view with { Current = next }, moved) is { } taken)
+        {
+            return taken;
+        }
+
+        var losesVoter =
+            moved.IsVoter && moved.Member.Peer != old.Member.Peer && atNew is null && Responds(view, old.Id);
+#if CHAOS
+        losesVoter &= !StateMachine.Mutant.Is(StateMachine.MemberMutants.MoveWithoutQuorum);
+#endif
+        var healthy = next.Voters.Count(voter => voter.Id != old.Id && IsHealthy(view, voter.Id));
+
+        // A single voter needs no connection for its quorum.
+        if (losesVoter && !move.IsForced && next.Majority > 1 && healthy < next.Majority)
+        {
+            return Reject(
+                MembershipRejection.WouldLoseQuorum,
+                $"{old.Id} is running, but does not respond at {moved.Member.Peer}. The quorum is {next.Majority} voters, "
+                    + $"and only {healthy} would remain healthy. Check the member's name, or use --force"
+            );
+        }
+
+        return DecideRole(view, old, moved, next);
+    }
+
+    /// <summary>
+    /// If the member is running at addresses that others have left, those get its old ones in the same change, because
+    /// addresses must stay unique. That completes a swap, and shortens a longer rotation by one member.
+    /// </summary>
+    private static ClusterConfiguration WithSwaps(
+        MembershipView view,
+        ConfiguredMember old,
+        ConfiguredMember moved,
+        MemberChange.Alter move
+    )
+    {
+        var next = view.Current.With(moved);
+        foreach (var holder in HoldersOfAddresses(view, moved))
+        {
+            var listed = holder.Member;
+
+            // An earlier release does not report its addresses, so a probe proves only its peer address.
+            var hasArrived =
+                FoundAt(move, moved) is { } found
+                && (found == ProcessStamp.Unknown ? listed.Peer == moved.Member.Peer : found.Advertises(moved.Member));
+            var isVacated = hasArrived && FoundAt(move, holder)?.Contradicts(listed) != false;
+#if CHAOS
+            isVacated |= StateMachine.Mutant.Is(StateMachine.MemberMutants.SwapUnverified);
+#endif
+            if (isVacated)
+            {
+                var url = listed.Url == moved.Member.Url ? old.Member.Url : listed.Url;
+                var peer = listed.Peer == moved.Member.Peer ? old.Member.Peer : listed.Peer;
+                next = next.With(holder with { Member = listed with { Url = url, Peer = peer } });
+            }
+        }
+
+        return next;
+    }
+}
