@@ -48,6 +48,9 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     /// </summary>
     public bool IsReplica { get; init; }
 
+    /// <summary>Whether it is a voter whose successor already votes, so that it is about to lose its vote.</summary>
+    public bool IsOutgoing { get; init; }
+
     /// <summary>The zone that its node was started with. Nodes announce it once there are read replicas.</summary>
     public string? Zone { get; init; }
 

@@ -44,6 +44,8 @@ public sealed class ConsensusMeasures
 
     public Tally Elections { get; } = new();
 
+    public Tally VotersReplaced { get; } = new();
+
     /// <summary>How often this node flushed its rows and compacted its log.</summary>
     public Tally SnapshotsTaken { get; } = new();
 

@@ -50,6 +50,12 @@ public sealed record ConsensusOptions
     /// <summary>How long a learner must have been caught up before it is promoted automatically.</summary>
     public TimeSpan PromotionAfter { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long a voter may be unreachable before a spare learner replaces it; null for never.</summary>
+    public TimeSpan? ReplaceDeadVotersAfter { get; init; }
+
+    /// <summary>Called on the leader after each step of such a replacement. It must not block.</summary>
+    internal Action<ReplacementStep>? OnReplacement { get; init; }
+
     /// <summary>How long a read replica may be silent before the leader removes it.</summary>
     public TimeSpan ForgetReplicasAfter { get; init; } = TimeSpan.FromMinutes(10);
 

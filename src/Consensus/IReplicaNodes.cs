@@ -91,6 +91,9 @@ internal interface IReplicaHandler
     /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
     bool IsLeaving(string node);
 
+    /// <summary>Names a table of which a dead member may have a row that no reachable one has; null for none.</summary>
+    string? TableThatNeeds(string node, IReadOnlyList<string> unreachable);
+
     bool HasTables { get; }
 }
 

@@ -36,6 +36,9 @@ public abstract record MemberChange(string Id)
 
         public Promotion? Promotion { get; init; }
 
+        /// <summary>Whether a demoted voter keeps its promotion, instead of getting the manual one.</summary>
+        internal bool KeepsPromotion { get; init; }
+
         /// <summary>How much it is preferred as the leader. Setting one raises the state version.</summary>
         public int? Priority { get; init; }
 
@@ -75,6 +78,9 @@ public abstract record MemberChange(string Id)
         public bool PrecedesWrites { get; init; }
     }
 
+    /// <summary>Promotes a learner in the place of a dead voter, which becomes outgoing.</summary>
+    internal sealed record Succeed(string Id, string Voter) : MemberChange(Id);
+
     public sealed record Remove(string Id) : MemberChange(Id)
     {
         /// <summary>
@@ -83,6 +89,9 @@ public abstract record MemberChange(string Id)
         public bool IsDead { get; init; }
     }
 }
+
+/// <summary>A change that the leader has made to replace a dead member, for the audit log.</summary>
+internal sealed record ReplacementStep(string Step, string Member, string? Successor, bool IsCommitted);
 
 public enum MembershipRejection : byte
 {

@@ -144,6 +144,12 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that an operator has stated a learner's promotion.</summary>
     public const byte OfAssignedPromotions = 9;
 
+    /// <summary>The oldest format whose readers know that a voter is being replaced.</summary>
+    public const byte OfOutgoingVoters = 9;
+
+    /// <summary>The oldest format whose readers know tokens with the role <c>replica</c>.</summary>
+    public const byte OfReplicaTokens = 9;
+
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 

@@ -13,6 +13,12 @@ public static class Mutant
     /// <summary>Linearizable reads are served from the local replica without waiting.</summary>
     public const string ReadWithoutBarrier = "read-without-barrier";
 
+    /// <summary>The clocks of read replicas and learners count toward cluster time.</summary>
+    public const string CountReplicaClocks = "count-replica-clocks";
+
+    /// <summary>The leader accepts a forwarded write whose token was checked against outdated rows.</summary>
+    public const string TrustStaleTokens = "trust-stale-tokens";
+
     public const string IgnoreFence = "ignore-fence";
 
     /// <summary>A unique index lets a second row take a value.</summary>
@@ -116,6 +122,8 @@ public static class Mutant
         .. PlacementMutants.All,
         AcknowledgeBeforeFlush,
         ReadWithoutBarrier,
+        CountReplicaClocks,
+        TrustStaleTokens,
         IgnoreFence,
         IgnoreUnique,
         ForgetKeys,
@@ -123,6 +131,7 @@ public static class Mutant
         .. ReplicationMutants.OfAppends,
         .. ReplicationMutants.OfPriorities,
         .. ReplicationMutants.OfDisks,
+        .. ReplacementMutants.All,
         StaleContext,
         SkipChange,
         ShareRequestId,

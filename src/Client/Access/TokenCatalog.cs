@@ -30,6 +30,10 @@ public enum TokenRole
     /// <summary>Access only the tables shared with the site that has the token's name.</summary>
     [JsonStringEnumMemberName("site")]
     Site,
+
+    /// <summary>Only list the members, and add and remove read replicas.</summary>
+    [JsonStringEnumMemberName("replica")]
+    Replica,
 }
 
 /// <summary>A token, without its secret.</summary>

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -32,35 +33,68 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Connects to the first address of a host that accepts the connection.</summary>
+    /// <summary>Races a host's addresses as <see cref="HappyEyeballs"/> does, but without the thread pool.</summary>
     /// <exception cref="SocketException">No address accepted the connection.</exception>
     internal static BlockingSocket Connect(Uri address, TimeSpan timeout, AttemptTimer timer)
     {
         var error = SocketError.HostNotFound;
         var hosts = IPAddress.TryParse(address.IdnHost, out var one) ? [one] : Dns.GetHostAddresses(address.IdnHost);
-        foreach (var host in hosts)
+        var waiting = HappyEyeballs.Order(hosts, address.Port);
+        var attempts = new List<Socket>();
+        var (newest, startedAt) = (waiting.Peek(), 0L);
+        try
         {
-            Socket? socket = null;
-            try
+            while (attempts.Count + waiting.Count > 0)
             {
-                socket = new Socket(host.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-                Connect(socket, new IPEndPoint(host, address.Port), timeout, timer);
-                var connected = new BlockingSocket(socket) { Timer = timer };
-                // The stream owns the socket now, so the finally block must not dispose it.
-                socket = null;
-                return connected;
-            }
-            catch (SocketException failed)
-            {
-                error = failed.SocketErrorCode;
-            }
-            finally
-            {
-                socket?.Dispose();
-            }
-        }
+                var waited = Stopwatch.GetElapsedTime(startedAt);
+                if (waiting.Count > 0 && (attempts.Count == 0 || waited >= HappyEyeballs.NextAddressAfter))
+                {
+                    if (attempts.Count > 0)
+                    {
+                        HappyEyeballs.RecordSlow(newest);
+                    }
 
-        throw new SocketException((int)error);
+                    (newest, startedAt) = (waiting.Dequeue(), Stopwatch.GetTimestamp());
+                    error = Begin(newest, attempts);
+                    continue;
+                }
+
+                // Windows signals a failure as an error, and other systems as writability. The socket's error code
+                // then tells which it was.
+                List<Socket> writable = [.. attempts];
+                List<Socket> failed = [.. attempts];
+                Socket.Select(checkRead: null, writable, failed, AttemptTimer.Period);
+                foreach (var ended in writable.Union(failed))
+                {
+                    error = (SocketError)(int)ended.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error)!;
+                    attempts.Remove(ended);
+                    if (error == SocketError.Success)
+                    {
+                        Transport.Configure(ended);
+                        return new BlockingSocket(ended) { Timer = timer };
+                    }
+
+                    ended.Dispose();
+                }
+
+                timer.Tick();
+                timer.Token.ThrowIfCancellationRequested();
+                if (
+                    waiting.Count == 0
+                    && attempts.Count > 0
+                    && Stopwatch.GetElapsedTime(startedAt) > Timeouts.Of(timeout)
+                )
+                {
+                    throw new SocketException((int)SocketError.TimedOut);
+                }
+            }
+
+            throw new SocketException((int)error);
+        }
+        finally
+        {
+            attempts.ForEach(loser => loser.Dispose());
+        }
     }
 
     public override int Read(Span<byte> buffer)
@@ -105,39 +139,31 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         base.Dispose(disposing);
     }
 
-    private static void Connect(Socket socket, IPEndPoint to, TimeSpan timeout, AttemptTimer timer)
+    /// <summary>Starts to connect, and adds the socket to the attempts unless it fails at once.</summary>
+    private static SocketError Begin(IPEndPoint to, List<Socket> attempts)
     {
-        socket.NoDelay = true;
-        socket.Blocking = false;
-        var started = Stopwatch.GetTimestamp();
+        Socket? opened = null;
         try
         {
-            socket.Connect(to);
+            opened = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp)
+            {
+                NoDelay = true,
+                Blocking = false,
+            };
+            attempts.Add(opened);
+            opened.Connect(to);
+            return SocketError.Success;
         }
-        catch (SocketException begun) when (begun.SocketErrorCode is SocketError.WouldBlock or SocketError.InProgress)
+        catch (SocketException failed)
         {
-            // Wait until the connection is made or has failed. Windows signals a failure by SelectError, and other
-            // systems by SelectWrite. The socket's error code then tells which it was.
-            while (
-                !socket.Poll(AttemptTimer.Period, SelectMode.SelectWrite)
-                && !socket.Poll(TimeSpan.Zero, SelectMode.SelectError)
-            )
+            if (opened is not null && failed.SocketErrorCode is not (SocketError.WouldBlock or SocketError.InProgress))
             {
-                timer.Tick();
-                timer.Token.ThrowIfCancellationRequested();
-                if (Stopwatch.GetElapsedTime(started) > Timeouts.Of(timeout))
-                {
-                    throw new SocketException((int)SocketError.TimedOut);
-                }
+                attempts.Remove(opened);
+                opened.Dispose();
             }
 
-            if (socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.Error) is int error and not 0)
-            {
-                throw new SocketException(error);
-            }
+            return failed.SocketErrorCode;
         }
-
-        Transport.Configure(socket);
     }
 
     /// <summary>True if a socket call succeeded, and false if it would block. Any other error is thrown.</summary>

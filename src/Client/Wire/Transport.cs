@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -128,18 +129,10 @@ internal sealed class Transport : IDisposable
         CancellationToken cancellation
     )
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(context.DnsEndPoint, cancellation).ConfigureAwait(false);
-            Configure(socket);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        var to = context.DnsEndPoint;
+        var stream = await HappyEyeballs.ConnectAsync(to.Host, to.Port, cancellation).ConfigureAwait(false);
+        Configure(stream.Socket);
+        return stream;
     }
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The newest format. It adds <see cref="AssignedAuto"/>.</summary>
+    /// <summary>The newest format. It adds <see cref="AssignedAuto"/> and <see cref="OutgoingVoter"/>.</summary>
     private const byte Format = 7;
 
     private const byte FormatWithReplicas = 6;
@@ -33,6 +33,9 @@ internal static class ConfigurationCodec
     /// <summary>The promotion of a learner with <see cref="ConfiguredMember.IsPromotionAssigned"/>.</summary>
     private const byte AssignedAuto = 4;
 
+    /// <summary>The role of a voter with <see cref="ConfiguredMember.IsOutgoing"/>.</summary>
+    private const byte OutgoingVoter = 3;
+
     private const ushort NoPriority = ushort.MaxValue;
 
     // More than two addresses of 255 bytes, two names and the numbers need.
@@ -53,7 +56,7 @@ internal static class ConfigurationCodec
         writer.U16(checked((ushort)configuration.Members.Length));
         foreach (var member in configuration.Members)
         {
-            writer.U8((byte)member.Role);
+            writer.U8(member.IsOutgoing ? OutgoingVoter : (byte)member.Role);
             writer.U8(member.IsPromotionAssigned ? AssignedAuto : (byte)member.Promotion);
             writer.ShortText(member.Id);
             writer.ShortText(Addresses.Format(member.Member.Url));
@@ -121,7 +124,8 @@ internal static class ConfigurationCodec
     private static byte FormatOf(ClusterConfiguration configuration) =>
         configuration switch
         {
-            _ when configuration.Members.Any(static member => member.IsPromotionAssigned) => Format,
+            _ when configuration.Members.Any(static member => member.IsPromotionAssigned || member.IsOutgoing) =>
+                Format,
             { HasReplicasOrZones: true } => FormatWithReplicas,
             { HasPriorities: true } => FormatWithPriorities,
             { Nonce: not 0 } => FormatWithNonce,
@@ -131,7 +135,9 @@ internal static class ConfigurationCodec
 
     private static ConfiguredMember ReadMember(ref SpanReader reader, byte format)
     {
-        var role = (MemberRole)reader.U8();
+        var roleCode = reader.U8();
+        var isOutgoing = roleCode == OutgoingVoter && format == Format;
+        var role = isOutgoing ? MemberRole.Voter : (MemberRole)roleCode;
         var code = reader.U8();
         var isAssigned = code == AssignedAuto && format == Format;
         var promotion = isAssigned ? Promotion.Auto : (Promotion)code;
@@ -156,6 +162,7 @@ internal static class ConfigurationCodec
         return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion)
         {
             IsPromotionAssigned = isAssigned,
+            IsOutgoing = isOutgoing,
         };
     }
 

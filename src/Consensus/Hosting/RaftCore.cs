@@ -30,6 +30,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private readonly VoterReach _reach;
 
     private readonly RemovalNotices _notices;
+    private readonly ReplacementReports _replacements;
 
     // Does the leader's automatic work on the members, such as promoting a learner.
     private readonly MembershipManager _membershipManager;
@@ -208,7 +209,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Clones = new CloneGate(peers, Callers);
         Claim = new NameClaim(options, Callers, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
-        var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin);
+        var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)
+        {
+            ReplaceAfter = options.ReplaceDeadVotersAfter,
+        };
+        _replacements = new ReplacementReports(membershipRules, options, logger);
         Membership = new MembershipChanges(
             self,
             raft,
@@ -232,6 +237,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Membership,
             membershipRules,
             _notices,
+            _replacements,
             new AutomaticHandOver(
                 options,
                 membershipRules,
@@ -349,7 +355,10 @@ internal sealed partial class RaftCore : IAsyncDisposable
             return new MembershipResponse.NotLeader();
         }
 
-        return await ChangeUnlessPausedAsync(change, cancellation);
+        var before = Membership.View;
+        var response = await ChangeUnlessPausedAsync(change, cancellation);
+        _replacements.RecordJoin(before, change, response);
+        return response;
     }
 
     /// <summary>Confirms this node's leadership for a follower's read; null when it can't.</summary>

@@ -75,7 +75,11 @@ internal sealed partial class MembershipChanges(
             )
             {
                 // A member reports both when its connection (Link) opens. Until then, assume that it supports neither.
-                SupportsDnsNames = id => id == self || peers.Find(id)?.Link?.SupportsDnsNames == true,
+                SupportsDnsNames = id =>
+                    id == self
+                    || newest.Configuration.StateVersion >= EntryFormats.OfOutgoingVoters
+                    || peers.Find(id)?.Link?.SupportsDnsNames == true,
+                Replicas = Replicas,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
                 LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
                 // The random number that identifies a new cluster.

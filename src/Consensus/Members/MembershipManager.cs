@@ -8,6 +8,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <item>keeps the log flowing to each member, and for a while to removed ones (<see cref="RemovalNotices"/>);</item>
 /// <item>sets a new cluster's state version, the newest format of log entries that may be written;</item>
 /// <item>promotes a learner to a voter once it has been caught up for a while;</item>
+/// <item>replaces dead voters with spare learners, if that is enabled;</item>
 /// <item>removes the read replicas that stay silent;</item>
 /// <item>hands the leadership to a voter that should lead instead.</item>
 /// </list>
@@ -16,6 +17,7 @@ internal sealed partial class MembershipManager(
     MembershipChanges changes,
     MembershipRules rules,
     RemovalNotices notices,
+    ReplacementReports replacements,
     AutomaticHandOver handOver,
     Func<bool> leads,
     ConsensusOptions options,
@@ -67,6 +69,7 @@ internal sealed partial class MembershipManager(
                 {
                     await InitializeVersionAsync();
                     await PromoteAsync();
+                    await ReplaceAsync();
                     await ForgetReplicaAsync();
                     await handOver.CheckAsync(changes.View, _stopping.Token);
                 }
@@ -116,7 +119,7 @@ internal sealed partial class MembershipManager(
     {
         var view = changes.View;
         var learners = view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto });
-        foreach (var learner in learners)
+        foreach (var learner in learners.Where(learner => !rules.IsSpare(view, learner)))
         {
             // The previous change of the members must be committed too.
             if (!HasStayedCaughtUp(view, learner.Id) || !view.IsCommitted)
@@ -136,6 +139,27 @@ internal sealed partial class MembershipManager(
 
             return;
         }
+    }
+
+    private async Task ReplaceAsync()
+    {
+        var view = changes.View;
+        replacements.ExplainWaits(view);
+        var spares = view.Current.Members.Where(member => rules.IsSpare(view, member)).Select(member => member.Id);
+
+        // An attempt restarts a spare's waiting period, so one that keeps failing does not block the others.
+        var spare = spares.Where(id => HasStayedCaughtUp(view, id)).MinBy(id => _caughtUpSince[id].At);
+#if CHAOS
+        spare = StateMachine.Mutant.Is(StateMachine.ReplacementMutants.PromoteBehind) ? spares.FirstOrDefault() : spare;
+#endif
+        if (!view.IsCommitted || rules.NextReplacement(view, spare) is not { } step)
+        {
+            return;
+        }
+
+        _caughtUpSince.Remove(step.Id);
+        using var expiry = new TimeLimit(options.ElectionTimeout * 8, time, _stopping.Token);
+        replacements.Record(view, step, await changes.ChangeAsync(step, expiry.Token));
     }
 
     private async Task ForgetReplicaAsync()

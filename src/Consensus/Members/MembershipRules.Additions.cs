@@ -10,6 +10,11 @@ internal sealed partial class MembershipRules
 {
     private MembershipDecision DecideAddition(MembershipView view, ConfiguredMember joining)
     {
+        if (DecideTakeover(view, joining) is { } takeover)
+        {
+            return takeover;
+        }
+
         switch (view.Current.Find(joining.Id))
         {
             case { } same when same.Member == joining.Member && same.IsReplica == joining.IsReplica:

@@ -38,6 +38,9 @@ internal sealed record MembershipView(
     /// </summary>
     public Func<string, int> StateVersionOf { get; init; } = static _ => 0;
 
+    /// <inheritdoc cref="MembershipChanges.Replicas"/>
+    public IReplicaHandler? Replicas { get; init; }
+
     public TimeSpan LedFor { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>
@@ -96,7 +99,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         var decision = DecideByKind(view, change);
         if (decision is MembershipDecision.Propose proposal)
         {
-            decision = WithVersionThatReads(view, proposal.Next);
+            decision = WithVersionThatReads(view, WithSettledReplacement(view, proposal.Next));
         }
 
         var down = MustRespond(view, change, decision).Where(id => !Responds(view, id)).ToArray();
@@ -186,6 +189,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
             (MemberChange.Add add, _) => DecideAddition(view, add.ToLearner()),
             (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
+            (MemberChange.Succeed step, { } spare) => DecideSuccession(view, spare, step),
             (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
             (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
             _ => throw new InvariantException($"no decision on {change}"),
@@ -315,13 +319,14 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         var member = alter.Moved(old.Member);
 
         // A demoted voter gets manual promotion by default, or the leader would promote it again at once.
-        var isDemotion = alter.Role == MemberRole.Learner && old.IsVoter;
+        var isDemotion = alter.Role == MemberRole.Learner && old.IsVoter && !alter.KeepsPromotion;
         var promotion = alter.Promotion ?? (isDemotion ? Promotion.Manual : old.Promotion);
         return new ConfiguredMember(member, alter.Role ?? old.Role, promotion)
         {
             AssignedPriority = alter.Priority ?? old.AssignedPriority,
             IsPromotionAssigned = alter.Promotion is not null || old.IsPromotionAssigned,
             IsReplica = old.IsReplica,
+            IsOutgoing = old.IsOutgoing,
             Zone = alter.Zone is "" ? null : alter.Zone ?? old.Zone,
         };
     }

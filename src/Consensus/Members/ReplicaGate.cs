@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net.Sockets;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Members;
 
@@ -123,10 +124,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     private static async Task<bool> IsListeningAsync(PeerAddress address)
     {
         using var timeout = new CancellationTokenSource(_connectTimeout);
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            await socket.ConnectAsync(address.Host, address.Port, timeout.Token);
+            await using var connection = await HappyEyeballs.ConnectAsync(address.Host, address.Port, timeout.Token);
             return true;
         }
         catch (Exception absent) when (absent is SocketException or OperationCanceledException)

@@ -200,6 +200,21 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
+    /// <summary>The voters that the node of a closed data directory last knew; null if they can't be read.</summary>
+    public static IReadOnlyList<Member>? VotersIn(string data)
+    {
+        try
+        {
+            var last = ConfigurationStore.Open(LocalDisk.Instance, data, FailStop.Now).Last;
+            return last?.Configuration.Voters.Select(voter => voter.Member).ToList();
+        }
+        catch (Exception failed) when (failed is DiskException or LogDamageException)
+        {
+            // Opening the directory reports it.
+            return null;
+        }
+    }
+
     /// <summary>The configuration in effect at the last applied entry, which is certainly committed.</summary>
     public ConfigurationAt Committed => Configurations.NewestUpTo(_log, Rows.Applied.Index);
 

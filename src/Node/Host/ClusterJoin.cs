@@ -35,9 +35,9 @@ internal static partial class ClusterJoin
         using var client = new MembersClient(options.Security, known: static () => []);
         // Until it has joined, this server reports that the node is alive, so that no supervisor kills it.
         using var statusServer = new JoinStatusServer(options, time);
-        for (var pause = _firstPause; ; pause = Backoff.Next(pause, _maxPause))
+        for (var (round, pause) = (0, _firstPause); ; round++, pause = Backoff.Next(pause, _maxPause))
         {
-            switch (await client.JoinAsync(options.Join!, options, stop))
+            switch (await JoinAnyAsync(client, options, round, stop))
             {
                 case MembersReply.Done { Members: var members } when IsSettled(members, options):
                     return StoreMembership(options, folder, members);
@@ -55,13 +55,61 @@ internal static partial class ClusterJoin
         // If --join names this node, the reply comes from the status server above, and quotes the last reason. Using
         // that as the next reason would make the text grow with each attempt.
         string ReasonOf(MembersReply.Retryable retry) =>
-            options.Join == options.Http
+            options.Join.All(url => url == options.Http)
                 ? "--join names this node itself, and its folder is empty: name another member"
                 : retry.Reason;
     }
 
+    /// <summary>Asks one of the nodes at <c>--join</c> to add this one, preferably a node that has a leader.</summary>
+    private static async Task<MembersReply> JoinAnyAsync(
+        MembersClient client,
+        NodeOptions options,
+        int round,
+        CancellationToken stop
+    )
+    {
+        var urls = options.Join.Length > 1 ? options.Join.Remove(options.Http) : options.Join;
+        if (urls is [var only])
+        {
+            return await client.JoinAsync(only, options, stop);
+        }
+
+        var lists = await ListAllAsync(client, urls, stop);
+        if (lists.DistinctBy(list => list.Members.ClusterId).ToList() is [var one, var other, ..])
+        {
+            return new MembersReply.Rejected($"{one.Url} and {other.Url} belong to different clusters");
+        }
+
+        var reply = await client.JoinAsync(
+            lists is [var first, ..] ? first.Url : urls[round % urls.Length],
+            options,
+            stop
+        );
+
+        // Another program may have the address of a former member.
+        return reply is MembersReply.Rejected { ByNode: false } stranger
+            ? new MembersReply.Retryable(stranger.Reason)
+            : reply;
+    }
+
+    /// <summary>Asks several nodes at once, and returns the responses of those that have a leader.</summary>
+    private static async Task<List<(Uri Url, MembersBody Members)>> ListAllAsync(
+        MembersClient client,
+        IReadOnlyList<Uri> urls,
+        CancellationToken stop
+    )
+    {
+        var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, stop, wait: "2s")));
+        return
+        [
+            .. urls.Zip(replies)
+                .Where(pair => pair.Second is MembersReply.Done)
+                .Select(pair => (pair.First, ((MembersReply.Done)pair.Second!).Members)),
+        ];
+    }
+
     /// <summary>
-    /// Joins with the data that a read replica has, through <c>--join</c> or the members that it first met. If no
+    /// Joins with the data that a read replica has, through <c>--join</c> or the voters that it last knew. If no
     /// leader responds, it starts on that data, unless it <paramref name="wasRemoved"/>.
     /// </summary>
     /// <returns>Why it can't join; null if it may start, or was told to stop.</returns>
@@ -74,25 +122,25 @@ internal static partial class ClusterJoin
         CancellationToken stop
     )
     {
-        using var client = new MembersClient(options.Security, () => options.Members);
+        var voters = NodeStorage.VotersIn(folder.Pinned.Path) ?? options.Members;
+        using var client = new MembersClient(options.Security, () => voters);
         using var statusServer = new JoinStatusServer(options, time);
-        Uri[] urls = [options.Join!, .. options.Members.Where(one => one.Id != options.Node).Select(one => one.Url)];
+        Uri[] urls = [.. options.Join.Union(voters.Select(voter => voter.Url))];
         try
         {
-            for (var (round, pause) = (0, _firstPause); ; round++, pause = Backoff.Next(pause, _maxPause))
+            for (var pause = _firstPause; ; pause = Backoff.Next(pause, _maxPause))
             {
-                var url = urls[round % urls.Length];
-                var listed = (await AskAsync(client, url, stop) as MembersReply.Done)?.Members;
-                var foreign = listed is null ? null : CheckCluster(folder, listed);
-                if ((foreign is not null && url == options.Join) || (listed is null && !wasRemoved))
+                var lists = await ListAllAsync(client, urls, stop);
+                var url = lists.Find(list => list.Members.ClusterId == folder.Identity.ClusterId).Url;
+                var foreign = CheckCluster(folder, lists.FindAll(list => options.Join.Contains(list.Url)));
+                if (foreign is not null || (url is null && !wasRemoved))
                 {
                     return foreign;
                 }
 
-                var reply =
-                    listed is null || foreign is not null
-                        ? new MembersReply.Retryable("no leader lists the members for it")
-                        : await client.JoinAsync(url, options, stop);
+                var reply = url is null
+                    ? new MembersReply.Retryable("no leader lists the members for it")
+                    : await client.JoinAsync(url, options, stop);
                 switch (reply)
                 {
                     case MembersReply.Done { Members: var members } when IsSettled(members, options):
@@ -129,7 +177,7 @@ internal static partial class ClusterJoin
     /// <remarks>
     /// A node that does not respond may be the one with the data. So "no cluster" is concluded only when enough nodes
     /// have responded without showing one. All other members are always enough. Short of that:
-    /// - By default, the node at <c>--join</c> is enough. That address may never respond, as with a load balancer that
+    /// - By default, the nodes at <c>--join</c> are enough. An address may never respond, as with a load balancer that
     ///   has no ready node. If it is this node's own, no response is needed.
     /// - With an explicit <c>--first-start majority</c>, no response is needed.
     /// - With <c>--first-start all</c>, nothing less is enough.
@@ -146,11 +194,10 @@ internal static partial class ClusterJoin
         using var client = new MembersClient(options.Security, known: static () => []);
         // The other members wait for this node's response in the same way.
         using var statusServer = new JoinStatusServer(options, time);
-        var needsNoResponse =
-            options.Join == options.Http || options.SpecifiedValues.Any(option => option.Name == "first-start");
+        var needsNoResponse = options.SpecifiedValues.Any(option => option.Name == "first-start");
         var others = options.Members.Where(member => member.Id != options.Node).ToList();
         // The --join address may be this node or be down, so query the other members too.
-        var urls = others.Select(member => member.Url).Prepend(options.Join!).Distinct().ToList();
+        var urls = options.Join.Union(others.Select(member => member.Url)).ToList();
         while (true)
         {
             var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, stop)));
@@ -164,7 +211,8 @@ internal static partial class ClusterJoin
             bool HasResponded(Uri url) => replies[urls.IndexOf(url)] is MembersReply.Retryable { ByNode: true };
             var silent = others.Where(member => !HasResponded(member.Url));
             var names = string.Join(", ", silent.Select(member => member.Id));
-            var mayIgnoreSilent = !options.NeedsAllToBegin && (needsNoResponse || HasResponded(options.Join!));
+            var mayIgnoreSilent =
+                !options.NeedsAllToBegin && (needsNoResponse || options.Join.Remove(options.Http).All(HasResponded));
             if (mayIgnoreSilent || names.Length == 0)
             {
                 return null;
@@ -184,13 +232,18 @@ internal static partial class ClusterJoin
     }
 
     /// <summary>Asks a node for the members. It waits only briefly for a leader.</summary>
-    private static async Task<MembersReply?> AskAsync(MembersClient client, Uri url, CancellationToken stop)
+    private static async Task<MembersReply?> AskAsync(
+        MembersClient client,
+        Uri url,
+        CancellationToken stop,
+        string wait = "300ms"
+    )
     {
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
         expiry.CancelAfter(_checkTimeout);
         try
         {
-            return await client.ListAsync(url, expiry.Token, wait: "300ms");
+            return await client.ListAsync(url, expiry.Token, wait);
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
@@ -220,26 +273,17 @@ internal static partial class ClusterJoin
     public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
     {
         using var client = new MembersClient(options.Security, known: static () => []);
-        using var expiry = new CancellationTokenSource(_checkTimeout);
-        try
-        {
-            return await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }
-                ? CheckCluster(folder, members)
-                : null;
-        }
-        catch (OperationCanceledException)
-        {
-            return null;
-        }
+        return CheckCluster(folder, await ListAllAsync(client, options.Join, CancellationToken.None));
     }
 
-    private static StartFault? CheckCluster(DataFolder folder, MembersBody members) =>
-        members.ClusterId == folder.Identity.ClusterId
+    /// <summary>One node of the right cluster suffices, because another cluster may reuse a former address.</summary>
+    private static StartFault? CheckCluster(DataFolder folder, List<(Uri Url, MembersBody Members)> lists) =>
+        lists.Count == 0 || lists.Exists(list => list.Members.ClusterId == folder.Identity.ClusterId)
             ? null
             : new StartFault(
                 ExitCode.DataFolder,
                 $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, "
-                    + $"and the one to join is {members.ClusterId}: "
+                    + $"and the one to join is {lists[0].Members.ClusterId}: "
                     + "name another folder, or remove this one if nothing was ever written to it"
             );
 

@@ -63,7 +63,7 @@ internal sealed partial class NodeHost(
                 options.Members,
                 options.Rebuild,
                 ConsensusOptionsOf(options).SegmentBytes,
-                warn: what => LogSetAside(log, options.Node, what),
+                warn: what => LogProblem(log, options.Node, what),
                 synced: diagnosis.RecordSync
             );
             return await startRecorded ?? await RunWithStorageAsync(storage, audit);
@@ -122,6 +122,8 @@ internal sealed partial class NodeHost(
                     DiskSpaceNow = space.PollNow,
                     Measures = diagnosis.Metrics.Consensus,
                     OnDiskWait = ProcessTuning.SetMinThreads,
+                    OnReplacement = step =>
+                        BackgroundTasks.StartJob("audit of a replacement", () => RecordAsync(audit, step)),
                     ScrubInterval = options.ScrubInterval,
                 },
                 storage,
@@ -259,6 +261,14 @@ internal sealed partial class NodeHost(
                 supervisor.Stopping(removed ?? "hands over, and finishes what is under way");
             }
 
+            if (removed is null)
+            {
+                // A load balancer needs some failed probes before it stops sending requests here.
+                api.BeginStop();
+                await Task.Delay(options.ShutdownDelay, time, stop.Hurry)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
             await StopAsync(api, consensus, leaving: joinsAgain ? null : replica);
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             folder.WasLeftOpen = folder.WasLeftOpen && storage.LacksEarlierWrites();
@@ -337,6 +347,19 @@ internal sealed partial class NodeHost(
         }
     }
 
+    private async Task RecordAsync(AuditLog audit, ReplacementStep step)
+    {
+        try
+        {
+            // The audit log's disk may hang, and consensus must not wait for it.
+            await Task.Run(() => audit.RecordAsync(AuditAction.Of(step)).AsTask());
+        }
+        catch (Exception failed) when (AuditLog.IsFailure(failed) || failed is ObjectDisposedException)
+        {
+            LogProblem(log, options.Node, $"can't audit the replacement of {step.Member}: {OneLine.Of(failed)}");
+        }
+    }
+
     // Not inlined, so that the tracing libraries are loaded only when this is called.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static TraceExport StartTraces(NodeOptions options, ILoggerFactory logging, TimeProvider time) =>
@@ -352,12 +375,14 @@ internal sealed partial class NodeHost(
         api.BeginStop();
         await RunWithTimeoutAsync(consensus.ResignAsync);
         await RunWithTimeoutAsync(token => new ValueTask(api.StopAsync(token)));
+        var leader = consensus.Status.Leader?.Id;
+        await RunWithTimeoutAsync(token => new ValueTask(consensus.StopAsync(token)));
+
+        // A replica that had stored its own removal could not serve its rows again before a leader lets it in.
         if (leaving is not null)
         {
-            await RunWithTimeoutAsync(leaving.LeaveAsync);
+            await RunWithTimeoutAsync(token => leaving.LeaveAsync(leader, token));
         }
-
-        await RunWithTimeoutAsync(token => new ValueTask(consensus.StopAsync(token)));
     }
 
     /// <summary>
@@ -390,6 +415,7 @@ internal sealed partial class NodeHost(
             HeartbeatInterval = options.HeartbeatInterval,
             Failover = options.Failover,
             ForgetReplicasAfter = options.ForgetReplicas,
+            ReplaceDeadVotersAfter = options.ReplaceDeadVoters,
             NeedsAllToBootstrap = options.NeedsAllToBegin,
             StateVersion = options.StateVersion,
             BeginsWithNewest = true,
@@ -422,5 +448,5 @@ internal sealed partial class NodeHost(
     private static partial void LogMemory(ILogger log, long heap, long requests);
 
     [LoggerMessage(4, LogLevel.Error, "node {Node} {What}")]
-    private static partial void LogSetAside(ILogger log, string node, string what);
+    private static partial void LogProblem(ILogger log, string node, string what);
 }

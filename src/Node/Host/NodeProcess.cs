@@ -84,15 +84,15 @@ internal static partial class NodeProcess
 
         var supervisor = new Supervisor(log);
         supervisor.SetStatus(
-            options.Join is null
+            options.Join.IsEmpty
                 ? "opens its data"
-                : $"opens its data, or joins through {Addresses.Format(options.Join)}"
+                : $"opens its data, or joins through {string.Join(", ", options.Join.Select(url => Addresses.Format(url)))}"
         );
         DataFolder? folder = null;
         IBackupStore? backupStore = null;
         // Each step returns why the node can't start, or null. The first failure skips the later steps.
         var fault =
-            NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security)
+            NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security, options.JoinTokenFile)
             ?? ScheduledBackups.OpenStore(options, time, log, out backupStore)
             ?? DataFolder.Open(options.Data, out folder);
         options = options with { Security = security };
@@ -157,7 +157,7 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
-        if (folder.IsNew && options.Join is not null)
+        if (folder.IsNew && !options.Join.IsEmpty)
         {
             return await JoinOrFoundAsync(options, folder, stop, log, time);
         }
@@ -181,7 +181,7 @@ internal static partial class NodeProcess
         }
 
         // With --join and no list of members, check that the folder belongs to the cluster at that address.
-        var hasOnlyJoin = options.Join is not null && options.Members.IsEmpty;
+        var hasOnlyJoin = !options.Join.IsEmpty && options.Members.IsEmpty;
         return hasOnlyJoin ? await ClusterJoin.CheckAsync(options, folder) : null;
     }
 
@@ -200,14 +200,14 @@ internal static partial class NodeProcess
         try
         {
             var joinUrl = options.Members.IsEmpty
-                ? options.Join
+                ? options.Join[0]
                 : await ClusterJoin.FindAsync(options, time, log, stop.Token);
             if (joinUrl is null)
             {
                 return folder.Claim(NodeIdentity.Of(options), options.Specified);
             }
 
-            var joining = options with { Join = joinUrl, Members = [] };
+            var joining = options with { Join = options.Members.IsEmpty ? options.Join : [joinUrl], Members = [] };
             return await ClusterJoin.RunAsync(joining, folder, time, log, stop.Token);
         }
         catch (OperationCanceledException)

@@ -11,12 +11,12 @@ namespace RaftCluster.Node.Host;
 /// </summary>
 internal sealed class ReplicaDefaults : IDisposable
 {
-    private readonly string? _temporary;
+    private readonly TemporaryData? _temporary;
 
     public ReplicaDefaults(NodeOptions options)
     {
-        _temporary = options.Data is "" ? Path.Combine(Path.GetTempPath(), $"raftcluster-{Guid.NewGuid():N}") : null;
-        var data = _temporary ?? options.Data;
+        _temporary = options.Data is "" ? new TemporaryData(Path.GetTempPath()) : null;
+        var data = _temporary?.Data ?? options.Data;
 
         // Both stay bound until both are known, so they differ.
         using var http = options.Specified.Http ? null : BindFreePort();
@@ -35,13 +35,7 @@ internal sealed class ReplicaDefaults : IDisposable
 
     public NodeOptions Options { get; }
 
-    public void Dispose()
-    {
-        if (Directory.Exists(_temporary))
-        {
-            Directory.Delete(_temporary, recursive: true);
-        }
-    }
+    public void Dispose() => _temporary?.Dispose();
 
     private static string NewName() => $"replica-{RandomNumberGenerator.GetHexString(8, lowercase: true)}";
 

@@ -133,7 +133,7 @@ internal static partial class StartChecks
 
         // Otherwise the list is merely outdated. The node starts, because staying down would weaken the majority. With
         // --join it does not even warn, because all nodes may be given the same options.
-        if (options.Join is null)
+        if (options.Join.IsEmpty)
         {
             LogOtherMembers(log, options.Node, string.Join(", ", specified), newest.ToString());
         }

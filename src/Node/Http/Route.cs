@@ -64,6 +64,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// </summary>
     public Func<Call, Caller, Caller?>? ForSites { get; init; }
 
+    /// <summary>Whether a read replica's token reaches its handlers, which then check what it asks for.</summary>
+    public bool AdmitsReplicas { get; init; }
+
     /// <summary>Whether it may address a table without a leader, and so accepts the options for replicas.</summary>
     public bool AcceptsReplicaOptions { get; init; }
 
@@ -116,6 +119,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         {
             WasAdmitted = call.IsForwardedByNode,
         };
+        call.AuthorizedAt = AccessMark.Of(call.Api.Store.Applied);
         return authenticator.Find(credentials) is { } caller ? AdmitAsync(call, caller, right) : CatchUpAndAdmitAsync();
 
         async ValueTask CatchUpAndAdmitAsync()
@@ -218,7 +222,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     // Returns the error, or null if access is allowed. Identify (reading one's own name and rights) is open to every
     // valid token.
     private Problem? CheckAccess(Call call, Caller caller, Right right) =>
-        right == Permissions.Identify
+        right == Permissions.Identify || (AdmitsReplicas && caller.Right == Right.Replica)
             ? null
             : caller.Require(right) ?? caller.Require(Capability) ?? CheckScopes(call, caller, right);
 

@@ -179,7 +179,10 @@ internal static partial class Routes
         "/v1/members/{id}",
         Patch(Audited.As("member.change", ChangeMembers.AlterAsync), MemberSpec.Alter),
         Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove)
-    );
+    )
+    {
+        AdmitsReplicas = true,
+    };
 
     /// <summary>The change feed: its responses have no end.</summary>
     public static Route Changes { get; } =
@@ -258,6 +261,7 @@ internal static partial class Routes
             Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add)
         )
         {
+            AdmitsReplicas = true,
             RightToRead = Permissions.SeeCluster,
             Capability = Capability.Monitor,
         },

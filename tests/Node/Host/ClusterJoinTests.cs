@@ -79,7 +79,7 @@ public sealed class ClusterJoinTests
                 Http = self.Url,
                 Peer = self.Peer,
                 Members = _members,
-                Join = _members[0].Url,
+                Join = [_members[0].Url],
                 ClusterId = TestNode.ClusterId,
                 NeedsAllToBegin = specified.Contains(("first-start", "all")),
                 SpecifiedValues = [.. specified],

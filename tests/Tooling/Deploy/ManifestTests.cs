@@ -77,7 +77,10 @@ public sealed partial class ManifestTests
             _objects,
             found => Text(found, "kind") == "Service" && !Map(found["spec"]).ContainsKey("publishNotReadyAddresses")
         );
-        Assert.Equal(new Uri($"http://{Text(service["metadata"], "name")}.production.svc:8001"), options.Join);
+        Assert.Equal(
+            new Uri($"http://{Text(service["metadata"], "name")}.production.svc:8001"),
+            Assert.Single(options.Join)
+        );
         Assert.Equal("raftcluster-3.raftcluster-nodes.production.svc", options.Http.Host);
     }
 

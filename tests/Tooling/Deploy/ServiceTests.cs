@@ -65,7 +65,7 @@ public sealed partial class ServiceTests
             .. unit,
             .. all.Where(line => line.Split('=')[0] is not ("RAFT_MEMBERS" or "RAFT_FIRST_START")),
         ];
-        Assert.NotNull(Read(joins).Join);
+        Assert.NotEmpty(Read(joins).Join);
     }
 
     [Fact]

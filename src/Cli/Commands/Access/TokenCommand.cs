@@ -28,7 +28,7 @@ internal static class TokenCommand
         {
             Description =
                 "The role: monitor (sees the state of the cluster), read, write, admin, "
-                + "or site (for the other site of this name).",
+                + "site (for the other site of this name), or replica (lets read replicas join).",
             HelpName = "role",
             Required = true,
         };
@@ -54,6 +54,10 @@ internal static class TokenCommand
         };
         var limit = LimitOptions.Limit();
         var without = LimitOptions.Without();
+        var ifMissing = new Option<bool>("--if-missing")
+        {
+            Description = "Keeps an unexpired token of that name as it is, and prints no token.",
+        };
         var command = new Command(
             "create",
             "Makes a token and prints it, this once. An existing token of that name stops working."
@@ -66,6 +70,7 @@ internal static class TokenCommand
             expires,
             limit,
             without,
+            ifMissing,
         };
         command.Validators.Add(result =>
         {
@@ -88,6 +93,14 @@ internal static class TokenCommand
                 async (context, client) =>
                 {
                     var tokenName = context.Parsed.GetRequiredValue(name);
+                    var keeps = context.Parsed.GetValue(ifMissing);
+                    var isLive = await IsLiveAsync(context, client, tokenName, mustKnow: keeps);
+                    if (isLive && keeps)
+                    {
+                        await terminal.Error.WriteLineAsync($"raftctl: the token '{tokenName}' exists, and was kept.");
+                        return ExitCodes.Ok;
+                    }
+
                     var scopes = context.Parsed.GetValue(on);
                     // A limit given as "none" is null, and a new token has no limit to remove, so those are left out.
                     var definition = new TokenDefinition(context.Parsed.GetRequiredValue(role))
@@ -107,6 +120,13 @@ internal static class TokenCommand
                             ? JsonSerializer.Serialize(new TokenLine(tokenName, token), CliJson.Default.TokenLine)
                             : token
                     );
+                    if (isLive && !context.Json)
+                    {
+                        await terminal.Error.WriteLineAsync(
+                            $"raftctl: warning: the former token '{tokenName}' no longer works. --if-missing keeps one."
+                        );
+                    }
+
                     // Warn if --on names a table that does not exist.
                     await ScopeAdvice.OfLimitsAsync(context, client, scopes ?? []);
                     await ScopeAdvice.OfOpenClusterAsync(context, client);
@@ -115,6 +135,28 @@ internal static class TokenCommand
             )
         );
         return command;
+    }
+
+    private static async Task<bool> IsLiveAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string name,
+        bool mustKnow
+    )
+    {
+        try
+        {
+            return await client.Tokens.ExportAsync(name, context.Cancellation) is { } token
+                && (
+                    !JsonElement.Parse(token).TryGetProperty("expires", out var end)
+                    || end.GetDateTimeOffset() > context.Terminal.Time.GetUtcNow()
+                );
+        }
+        catch (RaftClusterException failed) when (!mustKnow && failed is not ClusterUnavailableException)
+        {
+            // The write reports a wrong name or a missing right, and the audit log records that.
+            return false;
+        }
     }
 
     /// <summary>
@@ -248,7 +290,8 @@ internal static class TokenCommand
     private static Command Revoke(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-        var command = new Command("revoke", "Revokes a token. From then on nodes reject it.") { name };
+        var ifExists = new Option<bool>("--if-exists") { Description = "Succeeds if there is no such token." };
+        var command = new Command("revoke", "Revokes a token. From then on nodes reject it.") { name, ifExists };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -256,7 +299,9 @@ internal static class TokenCommand
                 async (context, client) =>
                 {
                     var tokenName = context.Parsed.GetRequiredValue(name);
-                    return await client.Tokens.RevokeAsync(tokenName, context.Cancellation)
+                    return
+                        await client.Tokens.RevokeAsync(tokenName, context.Cancellation)
+                        || context.Parsed.GetValue(ifExists)
                         ? ExitCodes.Ok
                         : context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{tokenName}'");
                 }

@@ -23,7 +23,9 @@ internal sealed record SiteContents(
             tables.Where(static table => table is { Leaderless: null, Columns: not null }),
             table => OrNoneAsync(client.Table(table.Name!).Indexes.ListAsync(cancellation: stop))
         );
-        var tokens = (await client.Tokens.ListAsync(stop)).Where(static token => token.Role != TokenRole.Site);
+        var tokens = (await client.Tokens.ListAsync(stop)).Where(static token =>
+            token.Role is not (TokenRole.Site or TokenRole.Replica)
+        );
         return new SiteContents(
             name,
             client,

@@ -99,6 +99,19 @@ internal static class RowChangeCommands
         );
     }
 
+    private static async Task<bool> IsLeaderlessAsync(RaftClusterClient client, string table, CancellationToken token)
+    {
+        try
+        {
+            var local = new ReadOptions { Consistency = Consistency.Local };
+            return await client.Tables.GetAsync(table, local, token) is { Leaderless: not null };
+        }
+        catch (RaftClusterException rejected) when (rejected.Code == "forbidden")
+        {
+            return false;
+        }
+    }
+
     private static JsonElement Read(string element)
     {
         try
@@ -114,7 +127,7 @@ internal static class RowChangeCommands
     /// <summary>
     /// Adds the arguments, options and action that all these commands share. A null <paramref name="change"/> only
     /// resets the row's expiry. A <see cref="RowChange"/> works only in a table without a leader, so
-    /// <paramref name="withLeader"/> is the fallback that has the same effect in any other table.
+    /// <paramref name="withLeader"/> has the same effect in any table, and can be retried where there is a leader.
     /// </summary>
     private static Command Complete(
         Terminal terminal,
@@ -147,34 +160,33 @@ internal static class RowChangeCommands
                         new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) },
                         context.Parsed
                     );
-                    PutResult result;
-                    try
-                    {
-                        result = await (
-                            change is null
-                                ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
-                                : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation)
-                        );
-                    }
-                    catch (RaftClusterException rejected)
-                        when (withLeader is not null
-                            && rejected.Problem is { Status: 400, Outcome: Outcome.NotApplied }
-                            && options is { TimeToLive: null, W: null, Sloppy: null }
-                        )
-                    {
-                        // The table may have rejected the change because it has a leader. Its definition is read only
-                        // now, so that a change to a table without a leader needs no extra request.
-                        var local = new ReadOptions { Consistency = Consistency.Local };
-                        if (
-                            await client.Tables.GetAsync(rows.Name, local, context.Cancellation) is
-                            { Leaderless: not null }
-                        )
-                        {
-                            throw;
-                        }
+                    var local = new ReadOptions { Consistency = Consistency.Local };
+                    var mayHaveLeader =
+                        withLeader is not null && options is { TimeToLive: null, W: null, Sloppy: null };
 
+                    // Only the request for a table with a leader can be retried after a broken connection.
+                    if (
+                        mayHaveLeader
+                        && await client.Tables.GetAsync(rows.Name, local, context.Cancellation) is { Leaderless: null }
+                    )
+                    {
+                        return await withLeader!(context, client, rows[name]);
+                    }
+
+                    if (
+                        withLeader is not null
+                        && options is { TimeToLive: null, W: null, Sloppy: null }
+                        && !await IsLeaderlessAsync(client, rows.Name, context.Cancellation)
+                    )
+                    {
                         return await withLeader(context, client, rows[name]);
                     }
+
+                    var result = await (
+                        change is null
+                            ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
+                            : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation)
+                    );
 
                     // Only an applied "add" has a sum, which is printed. Any other result is reported like that of a
                     // put.

@@ -109,6 +109,11 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             return new Problem(ProblemCode.Forbidden, $"'{Name}' has no rights: {reason}");
         }
 
+        if (Right == Right.Replica)
+        {
+            return new Problem(ProblemCode.Forbidden, $"the token '{Name}' only lets read replicas join and leave");
+        }
+
         if (Right == Right.Site)
         {
             return new Problem(

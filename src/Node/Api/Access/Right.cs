@@ -11,6 +11,9 @@ internal enum Right : byte
     /// <summary>Only the tables that are shared with another site. The token has the name of that site.</summary>
     Site,
 
+    /// <summary>Only list the members, and add and remove read replicas.</summary>
+    Replica,
+
     /// <summary>See the state of the nodes and the cluster.</summary>
     Monitor,
 
@@ -34,10 +37,14 @@ internal static class Rights
         Right.Write,
         Right.Admin,
         Right.Site,
+        Right.Replica,
     ];
 
     /// <summary>The names of the rights that a token can have.</summary>
-    public static ImmutableArray<string> Names { get; } = ["monitor", "read", "write", "admin", "site"];
+    public static ImmutableArray<string> Names { get; } = ["monitor", "read", "write", "admin", "site", "replica"];
+
+    /// <summary>Whether a right is for the nodes' own traffic, so that no user has it and no role extends it.</summary>
+    public static bool IsForNodes(Right? right) => right is Right.Site or Right.Replica;
 
     public static string Text(Right right) => Names[_rights.IndexOf(right)];
 

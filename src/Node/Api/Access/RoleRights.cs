@@ -20,7 +20,7 @@ internal static class RoleRights
     public static Caller Join(Caller token, IReadOnlyList<KeyPermission> permissions)
     {
         // Roles add nothing to a token that may already write everything, and don't apply to a site's token.
-        if (token is { Right: Right.Admin or Right.Site } or { Right: Right.Write, IsLimited: false })
+        if (token is { Right: Right.Admin or Right.Site or Right.Replica } or { Right: Right.Write, IsLimited: false })
         {
             return token;
         }

@@ -40,6 +40,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     public byte Format =>
         this switch
         {
+            { Right: Right.Replica } => EntryFormats.OfReplicaTokens,
             { Limits.IsEmpty: false } or { Without: not Capability.None } => EntryFormats.OfCallerLimits,
             { Expires: not null } => EntryFormats.OfTokenExpiry,
             { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,

@@ -20,9 +20,30 @@ internal static class ClusterRequests
         MemberChange? change,
         ReadOnlyMemory<byte> body
     ) =>
-        RequestAccess.CheckRight(request, change is null ? Right.Monitor : Right.Admin) is { } forbidden
+        CheckRight(request, change) is { } forbidden
             ? request.RejectAsync(forbidden)
             : ChangeAtLeaderAsync(request, change, body);
+
+    private static Problem? CheckRight(RequestContext request, MemberChange? change) =>
+        request.Caller?.Right == Right.Replica && AffectsOnlyReplicas(request.Node, change)
+            ? null
+            : RequestAccess.CheckRight(request, change is null ? Right.Monitor : Right.Admin);
+
+    private static bool AffectsOnlyReplicas(NodeServices node, MemberChange? change)
+    {
+        var others = node.Consensus.Status.Members.Select(one => one.Configured).Where(one => !one.IsReplica);
+        return change switch
+        {
+            null => true,
+            MemberChange.Add { IsReplica: true, Member.Peer: var peer } => !others.Any(one =>
+                one.Member.Peer.Equals(peer)
+            ),
+            MemberChange.Remove or MemberChange.Alter { Role: null, Promotion: null, Priority: null } => others.All(
+                one => one.Id != change.Id
+            ),
+            _ => false,
+        };
+    }
 
     private static ValueTask ChangeAtLeaderAsync(
         RequestContext request,
@@ -32,13 +53,10 @@ internal static class ClusterRequests
         LeaderPath.RunAsync(
             request,
             async (request, cancellation) =>
-                change is null
-                    ? new Result.MembersListed(Members(request.Node), IsAdded: false)
-                    : ResultOf(
-                        request.Node,
-                        change,
-                        await request.Node.Consensus.ChangeMembersAsync(change, cancellation)
-                    ),
+                change is null ? new Result.MembersListed(Members(request.Node), IsAdded: false)
+                // The members may have changed while the request waited for a leader.
+                : CheckRight(request, change) is { } forbidden ? new Result.Rejected(forbidden)
+                : ResultOf(request.Node, change, await request.Node.Consensus.ChangeMembersAsync(change, cancellation)),
             body,
             // A retry of a change whose outcome is unknown might apply it twice.
             isIdempotent: false

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
@@ -166,6 +167,22 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
                 json.WriteNumber("pid", Environment.ProcessId);
             },
             parameters
+        );
+
+    public static AuditAction Of(ReplacementStep step) =>
+        OfNode(
+            "member.replace",
+            json =>
+            {
+                json.WriteString("step", step.Step);
+                json.WriteString("member", step.Member);
+                if (step.Successor is { } successor)
+                {
+                    json.WriteString("successor", successor);
+                }
+
+                json.WriteString("outcome", step.IsCommitted ? AuditLog.Applied : AuditLog.Unknown);
+            }
         );
 
     /// <summary>The start of a node: how it is configured, without secrets.</summary>

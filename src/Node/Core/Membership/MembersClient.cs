@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
@@ -6,6 +7,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Membership;
 
@@ -36,6 +38,11 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(20);
 
+    private static readonly HttpRequestOptionsKey<int> _turn = new("turn");
+
+    // How many requests to each URL have failed.
+    private readonly ConcurrentDictionary<Uri, int> _failures = [];
+
     private readonly HttpClient _http = new(
         security.Secure(
             new SocketsHttpHandler
@@ -44,6 +51,8 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 UseCookies = false,
                 AllowAutoRedirect = false,
                 ConnectTimeout = TimeSpan.FromSeconds(2),
+                ConnectCallback = ConnectAsync,
+                PooledConnectionLifetime = TimeSpan.Zero,
             },
             known
         )
@@ -116,6 +125,23 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 
     public void Dispose() => _http.Dispose();
 
+    /// <summary>
+    /// Starts at a name's next address after each failure. An address may accept connections and still be of no use,
+    /// such as that of a node which is waiting to join too.
+    /// </summary>
+    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken token)
+    {
+        var found = await HappyEyeballs.ResolveAsync(context.DnsEndPoint.Host, token);
+        if (context.InitialRequestMessage.Options.TryGetValue(_turn, out var turn) && turn > 0 && found.Length > 1)
+        {
+            // The name server may rotate its answers too.
+            found = [.. found.OrderBy(address => address.ToString(), StringComparer.Ordinal)];
+            found = [.. found[(turn % found.Length)..], .. found[..(turn % found.Length)]];
+        }
+
+        return await HappyEyeballs.ConnectAsync(found, context.DnsEndPoint.Port, TimeProvider.System, token);
+    }
+
     private async Task<MembersReply> SendAsync(
         HttpMethod method,
         Uri url,
@@ -128,6 +154,11 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         {
             using var request = new HttpRequestMessage(method, new Uri(security.AddressOf(url), target));
             security.Authorize(request);
+
+            // It counts as failed until it has succeeded, because it may be cancelled.
+            var turn = _failures.GetValueOrDefault(url);
+            _failures[url] = turn + 1;
+            request.Options.Set(_turn, turn);
             if (body is not null)
             {
                 request.Content = new ByteArrayContent(
@@ -138,6 +169,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 
             using var response = await _http.SendAsync(request, token);
             var bytes = await response.Content.ReadAsByteArrayAsync(token);
+            _failures[url] = response.IsSuccessStatusCode ? turn : turn + 1;
             return response.StatusCode is HttpStatusCode.OK or HttpStatusCode.Created
                 ? Read(bytes)
                 : ReadFailure(url, response, bytes);

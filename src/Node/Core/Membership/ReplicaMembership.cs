@@ -47,12 +47,23 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
     }
 
     /// <summary>Retries until it is cancelled. The leader then removes this node after its silence.</summary>
-    public async ValueTask LeaveAsync(CancellationToken cancellation)
+    public async ValueTask LeaveAsync(string? leader, CancellationToken cancellation)
     {
-        while (true)
+        // Any voter forwards to the leader, but the last leader is the most likely to be alive.
+        var voters = consensus.Status.Members.Where(one => one.Configured.IsVoter).Select(one => one.Member);
+        var urls = voters.OrderBy(voter => voter.Id != leader).Select(voter => voter.Url).ToList();
+        for (var round = 0; ; round++)
         {
-            var leader = await consensus.WaitForLeaderAsync(cancellation);
-            if (await _client.LeaveAsync(leader.Url, options, cancellation) is not MembersReply.Retryable)
+            var url = urls[round % urls.Count];
+            var reply = await _client.ListAsync(url, cancellation);
+
+            // Another replica may have this one's name by now.
+            if (reply is MembersReply.Done { Members: var members } && members.Id == options.ClusterId && IsIn(members))
+            {
+                reply = await _client.LeaveAsync(url, options, cancellation);
+            }
+
+            if (reply is not MembersReply.Retryable)
             {
                 return;
             }
@@ -63,12 +74,15 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
 
     public void Dispose() => _client.Dispose();
 
+    private bool IsIn(MembersBody members) =>
+        members.ToConfiguration().Configuration.Find(options.Node)?.Member == options.Self;
+
     private async Task<string?> FindRemovalAsync(int round, CancellationToken stop)
     {
         var status = consensus.Status;
         Uri[] urls =
         [
-            options.Join!,
+            .. options.Join,
             .. status.Members.Where(one => one.Configured.IsVoter).Select(one => one.Member.Url),
         ];
         var url = urls[round % urls.Length];
@@ -80,12 +94,11 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
         if (members.Id != options.ClusterId)
         {
             // After a restore or a recovery, this node must not serve the history that has ended.
-            return url == options.Join ? $"{url} belongs to another cluster now" : null;
+            return options.Join.Contains(url) ? $"{url} belongs to another cluster now" : null;
         }
 
-        var listed = members.ToConfiguration();
-        return members.Index < status.Configuration || listed.Configuration.Find(options.Node)?.Member == options.Self
+        return members.Index < status.Configuration || IsIn(members)
             ? null
-            : ExclusionMessages.RemovalOf(options.Node, listed);
+            : ExclusionMessages.RemovalOf(options.Node, members.ToConfiguration());
     }
 }

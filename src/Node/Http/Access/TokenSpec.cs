@@ -13,7 +13,8 @@ internal static class TokenSpec
     private static readonly Schema _role = Words(Rights.Names)
         .Described(
             "monitor sees the cluster's status, read also reads rows, write also writes them, and admin may "
-                + "do everything. site opens only the tables that are shared with the site of the token's name."
+                + "do everything. site opens only the tables that are shared with the site of the token's name. "
+                + "replica only lets read replicas join and leave."
         );
 
     private static readonly Schema _scopes = ArrayOf(Text)

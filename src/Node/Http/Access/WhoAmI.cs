@@ -85,6 +85,6 @@ internal sealed record IdentityBody(
 );
 
 internal sealed record RightBody(
-    [Described(Values = ["monitor", "read", "write", "admin", "site"])] string Role,
+    [Described(Values = ["monitor", "read", "write", "admin", "site", "replica"])] string Role,
     [Described("The rows that the role is limited to. Absent for all.")] string[]? On
 );

@@ -49,7 +49,11 @@ internal static class ChangeMembers
         // A member's zone and weight belong to the placement of tables, and are no change of Raft's configuration.
         if (problem is null && MemberInput.SpecifiesPlacement(fields!))
         {
-            await call.Api.LeaderlessRows.PlaceMemberAsync(call, Routes.MemberOf(call), fields!, body);
+            await (
+                RequestAccess.CheckRight(call, Right.Admin) is { } forbidden
+                    ? call.RejectAsync(forbidden)
+                    : call.Api.LeaderlessRows.PlaceMemberAsync(call, Routes.MemberOf(call), fields!, body)
+            );
             return;
         }
 

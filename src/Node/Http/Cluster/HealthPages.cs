@@ -10,6 +10,7 @@ internal static class HealthPages
     public const string Sites = "sites";
 
     private const string Leaderless = "leaderless";
+    private const string Strict = "strict";
 
     private static readonly TimeSpan _confirmTimeout = TimeSpan.FromMilliseconds(250);
 
@@ -22,7 +23,8 @@ internal static class HealthPages
     {
         // With ?leaderless, only the checks run that tables without a leader need.
         var ofSites = call.Query.TakeFlag(Sites, out var withSites);
-        if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites) is { } problem)
+        var ofStrict = call.Query.TakeFlag(Strict, out var isStrict);
+        if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites ?? ofStrict) is { } problem)
         {
             return call.RejectAsync(problem);
         }
@@ -43,7 +45,9 @@ internal static class HealthPages
                 }
 
                 var probesDisk = !excluded.Contains("store");
-                var checks = leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk, maxStaleness);
+                var checks = leaderless
+                    ? health.LeaderlessChecks(probesDisk)
+                    : health.Checks(probesDisk, maxStaleness, isStrict);
                 return withSites
                     ?
                     [
@@ -53,7 +57,8 @@ internal static class HealthPages
                     : checks;
             },
             Leaderless,
-            Sites
+            Sites,
+            Strict
         );
     }
 

@@ -58,6 +58,10 @@ internal static class NodeSpec
                 _exclude,
                 _verbose,
                 InQuery("max-staleness", Period, "How far it may be behind a known leader; 5s for a read replica."),
+                InQuery("strict", Bool, "Applies that limit also while the node reaches no leader.") with
+                {
+                    MayBeEmpty = true,
+                },
                 InQuery("leaderless", Bool, "Checks whether it can serve tables without a leader.") with
                 {
                     MayBeEmpty = true,

@@ -5,8 +5,10 @@ using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -61,6 +63,9 @@ internal sealed partial class Forwarder : IDisposable
         }
     }
 
+    /// <summary>Requests name this cluster, so that another one that takes over an address rejects them.</summary>
+    public required SessionHistory Cluster { get; init; }
+
     /// <summary>Sends a small GET that another node serves from its own state.</summary>
     /// <returns>The body of its response.</returns>
     /// <exception cref="HttpRequestException">
@@ -88,6 +93,7 @@ internal sealed partial class Forwarder : IDisposable
     public async Task<bool> TryPostAsync(Member member, string target, CancellationToken limit)
     {
         using var request = CreateOwnRequest(HttpMethod.Post, member, target);
+        request.Headers.TryAddWithoutValidation(HeaderNames.Incarnation, Cluster.Incarnation);
         try
         {
             using var response = await _http.SendAsync(request, limit);
@@ -104,6 +110,7 @@ internal sealed partial class Forwarder : IDisposable
     {
         var request = CreateRequest(HttpMethod.Post, UrlOf(leader, path));
         request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
+        request.Headers.TryAddWithoutValidation(HeaderNames.Incarnation, Cluster.Incarnation);
         if (credentials.Authorization.Length > 0)
         {
             request.Headers.TryAddWithoutValidation("Authorization", credentials.Authorization);
@@ -174,6 +181,7 @@ internal sealed partial class Forwarder : IDisposable
             AutomaticDecompression = DecompressionMethods.None,
             // Kestrel has decoded the client's headers as UTF-8.
             RequestHeaderEncodingSelector = static (_, _) => Encoding.UTF8,
+            ConnectCallback = HappyEyeballs.OpenAsync,
             ConnectTimeout = TimeSpan.FromSeconds(2),
             EnableMultipleHttp2Connections = true,
             // A leader that was cut off leaves connections that look alive.

@@ -108,6 +108,7 @@ internal sealed class ConsensusCollector(
     private void CollectCounters(MetricsWriter writer)
     {
         writer.Count(Series.LeaderChanges, measures.LeaderChanges.Count);
+        writer.Count(Series.VotersReplaced, measures.VotersReplaced.Count);
         writer.Count(Series.Elections, measures.Elections.Count);
         for (var outcome = 0; outcome < _outcomes.Length; outcome++)
         {

@@ -91,6 +91,10 @@ internal static class Series
         "raftcluster_leader_changes_total",
         "Number of leader changes that this node has seen."
     );
+    public static readonly SeriesDefinition VotersReplaced = Counter(
+        "raftcluster_voters_replaced_total",
+        "Number of dead voters that this node has replaced as the leader."
+    );
     public static readonly SeriesDefinition Elections = Counter(
         "raftcluster_elections_total",
         "Number of elections in which this node was a candidate."
@@ -474,7 +478,7 @@ internal static class Series
 
     /// <summary>All metrics of the core, including those of storage and replication.</summary>
     public static IReadOnlyList<SeriesDefinition> All =>
-        [.. _all, .. FailuresCollector.All, .. ClockCollector.All, .. StorageSeries.All];
+        [.. _all, .. FailuresCollector.All, .. ClockCollector.All, .. MemberCollector.All, .. StorageSeries.All];
 
     private static SeriesDefinition Gauge(string name, string help, int maxLabelSets = 1, params string[] labels) =>
         _all.Gauge(name, help, maxLabelSets, labels);

@@ -64,9 +64,10 @@ internal sealed class Health(
     public bool IsTooStale => MaxStaleness is not null && IsStale(MaxStaleness);
 
     /// <summary>Whether it is beyond a limit, or has never caught up. Without a leader, no node is fresher.</summary>
-    public bool IsStale(TimeSpan? limit) =>
+    public bool IsStale(TimeSpan? limit, bool evenWithoutLeader = false) =>
         (Staleness() is not { } staleness || staleness > (limit ?? MaxStaleness))
-        && consensus.Leadership is { Leader: not null, Role: not Role.Leader };
+        && consensus.Leadership is { Role: not Role.Leader, Leader: var leader }
+        && (leader is not null || evenWithoutLeader);
 
     /// <summary>
     /// The checks that must pass for this node to serve tables without a leader, which need no Raft log.
@@ -78,7 +79,8 @@ internal sealed class Health(
     /// <summary>The checks that must pass for this node to serve.</summary>
     /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk.</param>
     /// <param name="maxStaleness">Replaces <see cref="MaxStaleness"/>.</param>
-    public Check[] Checks(bool probesDisk = true, TimeSpan? maxStaleness = null)
+    /// <param name="isStrict">Whether that limit also holds while this node reaches no leader.</param>
+    public Check[] Checks(bool probesDisk = true, TimeSpan? maxStaleness = null, bool isStrict = false)
     {
         var status = consensus.Status;
         var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
@@ -88,7 +90,7 @@ internal sealed class Health(
         // ready until it has applied that snapshot's index.
         var snapshot = status.Members.FirstOrDefault(member => member.Member.Id == status.Self.Id)?.Snapshot;
         var noLeader = WhyNoLeader(status);
-        var stale = noLeader is null && IsStale(maxStaleness) ? DescribeStaleness() : null;
+        var stale = (noLeader is null || isStrict) && IsStale(maxStaleness, isStrict) ? DescribeStaleness() : null;
 
         // Without a limit, a node must only have caught up once, which is a part of "applied".
         var hasLimit = (maxStaleness ?? MaxStaleness) is not null;

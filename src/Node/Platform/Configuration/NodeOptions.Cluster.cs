@@ -49,10 +49,10 @@ public sealed partial record NodeOptions
     [CustomOption(
         "join",
         "URL",
-        "join the cluster of the node with this HTTP API, if the data folder is new; with --members, start a "
-            + "cluster if that node responds and there is none"
+        "join the cluster of the node with this HTTP API, or of any in a list with commas, if the data folder is new; "
+            + "with --members, start a cluster if those nodes respond and there is none"
     )]
-    public Uri? Join { get; init; }
+    public ImmutableArray<Uri> Join { get; init; } = [];
 
     [ChoiceOption(
         "first-start",
@@ -64,6 +64,15 @@ public sealed partial record NodeOptions
 
     [ChoiceOption("promote", "WAY", "auto manual never", "how a joining node becomes a voter: auto, manual or never")]
     public Promotion Promote { get; init; } = Promotion.Auto;
+
+    [TimeOption(
+        "replace-dead-voters",
+        "1s",
+        "365d",
+        "how long a voter may be unreachable before a node that has joined replaces it: docs/operate/autopilot.md",
+        Unlimited = "off"
+    )]
+    public TimeSpan? ReplaceDeadVoters { get; init; }
 
     [SwitchOption("replica", "be a read replica, which joins at its start and leaves when it stops; needs only --join")]
     public bool Replica { get; init; }
@@ -162,6 +171,12 @@ public sealed partial record NodeOptions
         "require a token from every client; the tokens in this file, one per line, may do everything"
     )]
     public string? AdminTokenFile { get; init; }
+
+    [FileOption(
+        "join-token-file",
+        "for a read replica, instead of --admin-token-file: require tokens, and join with this one of the role replica"
+    )]
+    public string? JoinTokenFile { get; init; }
 
     [SwitchOption("insecure", "listen on addresses other than loopback without TLS or without tokens")]
     public bool Insecure { get; init; }

@@ -8,6 +8,9 @@ public sealed partial record NodeOptions
     [TimeOption("wait", "0ms", "10m", "the timeout of a request that specifies none")]
     public TimeSpan Wait { get; init; } = TimeSpan.FromSeconds(5);
 
+    [TimeOption("shutdown-delay", "0ms", "10m", "how long to keep serving after SIGTERM, while /readyz already fails")]
+    public TimeSpan ShutdownDelay { get; init; }
+
     [SwitchOption("exit-with-parent", "stop when standard input ends, as it does when the parent process exits")]
     public bool ExitWithParent { get; init; }
 

@@ -12,23 +12,25 @@ namespace RaftCluster.Node.Platform.Configuration;
 public sealed partial class OptionReader
 {
     /// <summary>
-    /// Reads <c>--join</c>, the URL through which a new node joins; null if it is missing or invalid. A node that is in
+    /// Reads <c>--join</c>, the URLs through which a new node joins; empty if it is missing. A node that is in
     /// <c>--members</c> may have it too, and then first checks there whether the cluster already exists.
     /// </summary>
-    private Uri? ReadJoin()
+    private ImmutableArray<Uri> ReadJoin()
     {
-        if (_specified["join"] is not { } specified)
+        var urls = new List<Uri>();
+        foreach (var text in _specified["join"]?.Text.Split(',', StringSplitOptions.TrimEntries) ?? [])
         {
-            return null;
+            if (Addresses.ReadBase(text, out var url) is { } error)
+            {
+                AddError("join", $"'{text}' {error}");
+            }
+            else
+            {
+                urls.Add(url);
+            }
         }
 
-        if (Addresses.ReadBase(specified.Text, out var url) is { } error)
-        {
-            AddError("join", $"'{specified.Text}' {error}");
-            return null;
-        }
-
-        return url;
+        return [.. urls.Distinct()];
     }
 
     private void CheckReplica()

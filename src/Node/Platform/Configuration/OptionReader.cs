@@ -75,7 +75,7 @@ public sealed partial class OptionReader
         var http = ReadUrl(self, tls);
         var peer = ReadPeer(self);
         var join = ReadJoin();
-        members = InitialMembers(members, self, new Member(node, http, peer), joins: join is not null);
+        members = InitialMembers(members, self, new Member(node, http, peer), joins: !join.IsEmpty);
 
         var options = new NodeOptions
         {
@@ -161,7 +161,8 @@ public sealed partial class OptionReader
         // A node may listen beyond loopback only with --insecure, or if it requires TLS and authenticates its clients,
         // by certificates or by tokens.
         var isSecured =
-            options.Tls is { IsOptional: false } tls && (tls.IsClientRequired || IsSpecified("admin-token-file"));
+            options.Tls is { IsOptional: false } tls
+            && (tls.IsClientRequired || IsSpecified("admin-token-file") || IsSpecified("join-token-file"));
         CheckListen(options.Http, options.Peer, options.Listen, allowsRemote: options.Insecure || isSecured);
 
         // Three heartbeats must fit into the election timeout, so that a lost one causes no election. Skip this after
@@ -180,9 +181,14 @@ public sealed partial class OptionReader
             AddError("failover", "can't be manual: this node is the only member, so it always leads");
         }
 
-        if (options.Join is null && IsSpecified("promote"))
+        if (options.Join.IsEmpty && IsSpecified("promote"))
         {
             AddError("promote", "requires --join; use 'raftctl member' to change how a member is promoted");
+        }
+
+        if (IsSpecified("join-token-file") && (!options.Replica || IsSpecified("admin-token-file")))
+        {
+            AddError("join-token-file", "requires --replica, and can't be combined with --admin-token-file");
         }
 
         if (options.Replica)

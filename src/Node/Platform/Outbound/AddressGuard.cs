@@ -1,6 +1,6 @@
 using System.Net;
-using System.Net.Sockets;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Outbound;
 
@@ -12,9 +12,6 @@ internal delegate Task<IPAddress[]> NameResolver(string name, CancellationToken 
 /// </summary>
 internal sealed class AddressGuard(HostAllowList allowed, NameResolver resolve)
 {
-    /// <summary>How long one of several addresses may take to accept, before the next is tried.</summary>
-    private static readonly TimeSpan _nextAddressAfter = TimeSpan.FromSeconds(2);
-
     /// <summary>Resolves a URL's host, and leaves out each address that is not allowed.</summary>
     /// <returns>The addresses, or why there is none.</returns>
     public async Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(Uri url, CancellationToken cancellation)
@@ -52,40 +49,7 @@ internal sealed class AddressGuard(HostAllowList allowed, NameResolver resolve)
             throw new AddressRejectedException(rejection);
         }
 
-        var port = context.DnsEndPoint.Port;
-
-        // Every address but the last gets a short timeout, and its failure is ignored. The last one gets all the
-        // remaining time, and its failure is the caller's.
-        foreach (var address in addresses[..^1])
-        {
-            using var timeout = new CancellationTokenSource(_nextAddressAfter, time);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
-            try
-            {
-                return await OpenAsync(new IPEndPoint(address, port), either.Token);
-            }
-            catch (Exception failed) when (failed is SocketException or OperationCanceledException)
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
-
-        return await OpenAsync(new IPEndPoint(addresses[^1], port), cancellation);
-    }
-
-    private static async Task<Stream> OpenAsync(IPEndPoint address, CancellationToken cancellation)
-    {
-        var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(address, cancellation);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        return await HappyEyeballs.ConnectAsync(addresses, context.DnsEndPoint.Port, time, cancellation);
     }
 }
 

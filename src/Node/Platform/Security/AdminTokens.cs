@@ -47,6 +47,17 @@ internal sealed partial class AdminTokens
         return new AdminTokens(files);
     }
 
+    /// <summary>Reads a read replica's <c>--join-token-file</c>, whose token makes nobody an administrator.</summary>
+    public static AdminTokens OpenToPresent(string file, TimeProvider time, ILogger log) =>
+        new(
+            new WatchedFiles<TokenSet>(
+                [file],
+                contents => TokenSet.Read(file, contents[0], isFirst: true, log) with { Hashes = [] },
+                time,
+                log
+            )
+        );
+
     /// <summary>The token that this node presents to other nodes.</summary>
     public string NodeToken => _files.Current.First;
 

@@ -20,7 +20,8 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
         string? adminTokenFile,
         TimeProvider time,
         ILogger log,
-        out NodeSecurity security
+        out NodeSecurity security,
+        string? joinTokenFile = null
     )
     {
         security = None;
@@ -28,7 +29,9 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
         {
             security = new NodeSecurity(
                 tls is not null ? NodeCertificates.Open(tls, time, log) : null,
-                adminTokenFile is { } file ? AdminTokens.Open(file, time, log) : null
+                adminTokenFile is { } file ? AdminTokens.Open(file, time, log)
+                    : joinTokenFile is not null ? AdminTokens.OpenToPresent(joinTokenFile, time, log)
+                    : null
             );
             return null;
         }

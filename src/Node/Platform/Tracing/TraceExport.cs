@@ -4,6 +4,7 @@ using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Tracing;
 
@@ -43,6 +44,17 @@ internal sealed class TraceExport : IDisposable
         {
             exporter.Endpoint =
                 exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? WithTracesPath(endpoint) : endpoint;
+        }
+
+        // Only the library's own HTTP client loads the certificates of these variables.
+        string[] certificates = ["OTEL_EXPORTER_OTLP_CERTIFICATE", "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE"];
+        if (certificates.All(name => Environment.GetEnvironmentVariable(name) is null))
+        {
+            exporter.HttpClientFactory = () =>
+                new(new SocketsHttpHandler { ConnectCallback = HappyEyeballs.OpenAsync })
+                {
+                    Timeout = TimeSpan.FromMilliseconds(exporter.TimeoutMilliseconds),
+                };
         }
 
         var queue = new BatchExportActivityProcessorOptions();

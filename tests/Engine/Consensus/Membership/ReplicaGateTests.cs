@@ -139,6 +139,8 @@ public sealed class ReplicaGateTests
             CancellationToken token
         ) => throw new NotSupportedException();
 
+        public string? TableThatNeeds(string node, IReadOnlyList<string> unreachable) => null;
+
         public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
             default;
 

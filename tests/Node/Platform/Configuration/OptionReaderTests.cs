@@ -216,11 +216,11 @@ public sealed class OptionReaderTests
 
         Assert.Equal(
             (new Uri("http://127.0.0.1:8001"), 3, 3),
-            (founder.Join, founder.Members.Length, founder.SpecifiedMembers?.Length)
+            (founder.Join.Single(), founder.Members.Length, founder.SpecifiedMembers?.Length)
         );
         Assert.Equal(
             (new Uri("http://127.0.0.1:8001"), 0, null),
-            (later.Join, later.Members.Length, later.SpecifiedMembers)
+            (later.Join.Single(), later.Members.Length, later.SpecifiedMembers)
         );
     }
 

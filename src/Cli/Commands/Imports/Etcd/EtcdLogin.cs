@@ -62,6 +62,7 @@ internal sealed record EtcdLogin
         {
             // gRPC without TLS does not get through an HTTP proxy.
             UseProxy = false,
+            ConnectCallback = HappyEyeballs.OpenAsync,
             ConnectTimeout = connectTimeout,
             EnableMultipleHttp2Connections = true,
             InitialHttp2StreamWindowSize = 1 << 20,

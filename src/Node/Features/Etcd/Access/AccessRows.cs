@@ -38,13 +38,7 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
             return Right.Admin;
         }
 
-        // The right "site" is for links between clusters, and is no role in etcd's API.
-        if (Rights.Read(role) is not Right.Site and var right)
-        {
-            return right;
-        }
-
-        return null;
+        return Rights.Read(role) is var right && !Rights.IsForNodes(right) ? right : null;
     }
 
     /// <summary>Builds a response from a linearizable read of the rows.</summary>
@@ -112,13 +106,14 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
                 EntryCodec.EncodeTransactionWithFormat(format, transaction),
                 call
             );
-            if (outcome is null)
+            // The status has a response if the leader has served the whole call.
+            if (failed is { Response: null })
             {
                 // NotCapable means that some member is too old for the format. If roles are the cause, say so.
-                return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed!;
+                return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed;
             }
 
-            if (outcome is Outcome.Transacted { Succeeded: true })
+            if (outcome is null or Outcome.Transacted { Succeeded: true })
             {
                 // The next request on this node must see the new rights.
                 await session.CatchUpAsync();

@@ -197,10 +197,10 @@ internal sealed class UserService(
             var roles = user
                 .Roles.RemoveAll(existing => existing.Name == role)
                 .Add(new RoleGrant(role, defined.Created));
-            return user.Right == Right.Site || roles.Length > RoleGrant.MaxPerToken
+            return Rights.IsForNodes(user.Right) || roles.Length > RoleGrant.MaxPerToken
                 ? new EtcdStatus(
                     StatusCode.FailedPrecondition,
-                    $"raftcluster: a user has at most {RoleGrant.MaxPerToken} roles, and the token of a site has none"
+                    $"raftcluster: a user has at most {RoleGrant.MaxPerToken} roles, and a site or replica has none"
                 )
                 : RowEdit.Of(user with { Roles = roles });
         }
@@ -211,9 +211,12 @@ internal sealed class UserService(
             return EtcdStatus.RoleNotFound;
         }
 
-        if (user.Right == Right.Site)
+        if (Rights.IsForNodes(user.Right))
         {
-            return new EtcdStatus(StatusCode.FailedPrecondition, "raftcluster: the token of a site has no other role");
+            return new EtcdStatus(
+                StatusCode.FailedPrecondition,
+                $"raftcluster: the token of a {Rights.Text(user.Right)} has no other role"
+            );
         }
 
         // A user that is limited to some keys (On) can't become an administrator.

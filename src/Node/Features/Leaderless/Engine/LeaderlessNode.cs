@@ -238,6 +238,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Whether a member has begun to transfer its partitions for its removal.</summary>
     public bool IsLeaving(string node) => _leaving.IsLeaving(node);
 
+    public string? TableThatNeeds(string node, IReadOnlyList<string> unreachable) =>
+        _leaving.TableThatNeeds(node, unreachable);
+
     public bool HasTables => Tables.Leaderless.Count > 0;
 
     public async ValueTask DisposeAsync()

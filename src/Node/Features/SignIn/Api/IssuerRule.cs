@@ -14,7 +14,8 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
     private static readonly string[] _optionMembers = ["encode", "leases", "limits", "maxBytes"];
 
     /// <summary>The names of the roles that a rule may give.</summary>
-    public static ImmutableArray<string> Roles { get; } = Rights.Names.Remove(Rights.Text(Right.Site));
+    public static ImmutableArray<string> Roles { get; } =
+        Rights.Names.RemoveAll(name => Rights.IsForNodes(Rights.Read(name)));
 
     /// <summary>Whether placeholders take integers, and percent-encode the characters that separate scopes.</summary>
     public bool Encodes { get; init; }

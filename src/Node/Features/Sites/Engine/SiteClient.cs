@@ -5,6 +5,7 @@ using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -137,6 +138,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             AllowAutoRedirect = false,
             // A request for the home site has its client's headers, which Kestrel has decoded as UTF-8.
             RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.UTF8,
+            ConnectCallback = HappyEyeballs.OpenAsync,
             ConnectTimeout = TimeSpan.FromSeconds(3),
             // So that names are resolved and certificates are checked again.
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),

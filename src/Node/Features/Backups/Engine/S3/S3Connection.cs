@@ -230,6 +230,7 @@ internal sealed partial class S3Connection : IDisposable
             DefaultConfigurationMode = DefaultConfigurationMode.Standard,
             IgnoreConfiguredEndpointUrls = true,
             AllowAutoRedirect = false,
+            HttpClientFactory = new S3HttpClients(),
             MaxErrorRetry = 0,
             MaxStaleConnectionRetries = 0,
             // Many servers other than Amazon's reject the SDK's default checksums. Uploads have Content-MD5.

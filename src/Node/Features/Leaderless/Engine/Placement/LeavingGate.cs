@@ -35,6 +35,21 @@ internal sealed class LeavingGate(
     public bool IsLeaving(string node) =>
         services.Tables.Placed.Count > 0 && services.Layouts.Settings.Of(node).IsLeaving;
 
+    /// <inheritdoc cref="IReplicaHandler.TableThatNeeds"/>
+    public string? TableThatNeeds(string node, IReadOnlyList<string> unreachable)
+    {
+        var settings = diskMonitor.WithReports(services.Layouts.Settings);
+        var others = services.Gossip.MemberNames.Except(unreachable).Select(settings.CandidateOf).ToList();
+
+        // With a small w, the unreachable members alone may have acknowledged a write.
+        var needing =
+            services.Tables.Leaderless.FirstOrDefault(table =>
+                table.Definition.Leaderless!.W is > 0 and var w && w <= unreachable.Count
+            )
+            ?? services.Tables.Placed.FirstOrDefault(table => RejectIfRowsWouldBeLost(table, node, others) is not null);
+        return needing?.Name;
+    }
+
     /// <summary>Makes a member hand off its partitions, and waits briefly for that. The caller retries.</summary>
     /// <returns>Null if it may be removed now. Otherwise why not, which is final if a retry can't help.</returns>
     public async ValueTask<RemovalWait?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
