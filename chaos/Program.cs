@@ -5,6 +5,7 @@ using RaftCluster.Chaos;
 using RaftCluster.Chaos.Ageing;
 using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Archive;
+using RaftCluster.Chaos.Autopilot;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
 using RaftCluster.Chaos.Faults;
@@ -50,6 +51,7 @@ static RootCommand CreateRoot()
         root.Add(DocumentsCommand.Create());
         root.Add(DevicesCommand.Create());
         root.Add(ArchiveCommand.Create());
+        root.Add(AutopilotRun.CreateCommand());
         root.Add(AgeingCommand.Create());
         root.Add(FloodCommand.Create());
         root.Add(PowerCommand.Create());

@@ -38,6 +38,9 @@ internal sealed class JudgedCommand(
     /// <summary>The default of <c>--faults</c>.</summary>
     public string DefaultFaults { get; init; } = "all";
 
+    /// <summary>Whether it injects its own faults, and so has no options for them.</summary>
+    public bool HasFixedFaults { get; init; }
+
     /// <summary>Returns why this machine can't run the command, or null if it can.</summary>
     public Func<string?> SkipReason { get; init; } = static () => null;
 
@@ -90,6 +93,18 @@ internal sealed class JudgedCommand(
         };
         var links = Distance.Option();
         var command = new Command(name, description) { nodes, time, faults, links, mutants, seed, folder, program };
+        foreach (var option in (Option[])[time, faults, links, mutants])
+        {
+            option.Hidden = HasFixedFaults;
+            option.Validators.Add(result =>
+            {
+                if (HasFixedFaults && !result.Implicit)
+                {
+                    result.AddError($"{option.Name} does not apply to '{name}'.");
+                }
+            });
+        }
+
         command.SetAction(
             (parsed, stop) =>
                 RunAsync(

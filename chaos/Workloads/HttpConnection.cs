@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 
 namespace RaftCluster.Chaos.Workloads;
@@ -19,12 +21,15 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
     /// <summary>The bearer token for all requests of a run whose nodes require one.</summary>
     public static readonly AsyncLocal<string?> Token = new();
 
+    /// <summary>The CA of a run whose nodes use TLS.</summary>
+    public static readonly AsyncLocal<X509Certificate2?> Authority = new();
+
     private readonly TimeSpan _timeLimit = timeLimit ?? Hang;
 
     private const int MostHeaderBytes = 64 << 10;
 
     private readonly byte[] _buffer = new byte[MostHeaderBytes];
-    private Socket? _socket;
+    private Stream? _stream;
     private int _from;
     private int _to;
 
@@ -50,7 +55,7 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
         try
         {
             await ConnectAsync(expiry.Token);
-            await SendAsync(Request(method, target, body, headers), expiry.Token);
+            await _stream!.WriteAsync(Request(method, target, body, headers), expiry.Token);
             var answer = await ReadAsync(expiry.Token);
             if (answer.Headers.GetValueOrDefault("Connection") == "close")
             {
@@ -108,7 +113,7 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
 
     private async Task ConnectAsync(CancellationToken cancellation)
     {
-        if (_socket is not null)
+        if (_stream is not null)
         {
             return;
         }
@@ -124,14 +129,21 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
             throw new NotSentException(unreached);
         }
 
-        (_socket, _from, _to) = (socket, 0, 0);
-    }
-
-    private async Task SendAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation)
-    {
-        while (!bytes.IsEmpty)
+        (_stream, _from, _to) = (new NetworkStream(socket, ownsSocket: true), 0, 0);
+        if (Authority.Value is { } authority)
         {
-            bytes = bytes[await _socket!.SendAsync(bytes, cancellation)..];
+            var secured = new SslStream(_stream);
+            _stream = secured;
+            var trust = new X509ChainPolicy
+            {
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                CustomTrustStore = { authority },
+                RevocationMode = X509RevocationMode.NoCheck,
+            };
+            await secured.AuthenticateAsClientAsync(
+                new() { TargetHost = url.Host, CertificateChainPolicy = trust },
+                cancellation
+            );
         }
     }
 
@@ -224,7 +236,7 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
             throw new FormatException("a line is too long");
         }
 
-        var read = await _socket!.ReceiveAsync(_buffer.AsMemory(_to), cancellation);
+        var read = await _stream!.ReadAsync(_buffer.AsMemory(_to), cancellation);
         if (read == 0)
         {
             throw new IOException("the connection was closed");
@@ -235,7 +247,7 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
 
     private void Drop()
     {
-        _socket?.Dispose();
-        _socket = null;
+        _stream?.Dispose();
+        _stream = null;
     }
 }

@@ -75,7 +75,7 @@ internal sealed partial class MembershipRules
             return new MemberChange.Succeed(spare, deadVoter.Id);
         }
 
-        // A dead spare would block upgrades, so it gives way to a live one.
+        // A dead spare gives way to a live one, or they would pile up.
         return dead.Where(member => !member.IsVoter && (spare is not null || HasNoAddress(member)))
             .Select(member => Retire(view, member))
             .FirstOrDefault(change => change is MemberChange.Remove);

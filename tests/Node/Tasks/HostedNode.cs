@@ -18,7 +18,7 @@ internal sealed class HostedNode : IAsyncDisposable
     private readonly HttpClient _http;
     private readonly Task<int> _running;
 
-    public HostedNode(TaskFaults? faults, Member self, string more)
+    public HostedNode(TaskFaults? faults, Member self, string more, string? data = null)
     {
         Self = self;
         _http = new HttpClient { BaseAddress = self.Url };
@@ -26,7 +26,7 @@ internal sealed class HostedNode : IAsyncDisposable
         string[] arguments =
         [
             "--data",
-            _folder.Sub("data"),
+            data ?? _folder.Sub("data"),
             .. backups,
             .. $"--node {self.Id} --http {Url} --peer {self.Peer} --log-level none {more}".Trim().Split(' '),
         ];

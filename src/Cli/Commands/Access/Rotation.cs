@@ -91,7 +91,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     }
 
     /// <summary>Finds the members. One that is down would miss a step and be locked out, so all must respond.</summary>
-    internal async Task<Dictionary<string, NodeReport>> ExamineAsync(RaftClusterClient client)
+    internal async Task<Dictionary<string, NodeReport>> ExamineAsync(RaftClusterClient client, bool isForTokens = false)
     {
         // A member without a URL is only a placeholder in the list of members. It has no node that could take files.
         var listed = await client.Members.ListAsync(context.Cancellation);
@@ -99,7 +99,16 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         var reports = new Dictionary<string, NodeReport>();
         foreach (var member in Members)
         {
-            reports[member.Id] = await ReportOfAsync(client, member);
+            try
+            {
+                reports[member.Id] = await ReportOfAsync(client, member);
+            }
+            catch (RaftClusterException rejected)
+                when (isForTokens && member.Replica is true && rejected.Code == "unauthenticated")
+            {
+                // A replica with --join-token-file must not get the administrators' token.
+                Members = Members.Remove(member);
+            }
         }
 
         return reports;

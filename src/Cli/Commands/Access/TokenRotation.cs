@@ -46,7 +46,7 @@ internal sealed class TokenRotation(Rotation rotation, string file)
                 return Rotation.Refusal($"the first token of {file} is not from the nodes' --admin-token-file");
             }
 
-            reports = await rotation.ExamineAsync(client);
+            reports = await rotation.ExamineAsync(client, isForTokens: true);
         }
 
         var text = TextFile.Read(file).ReplaceLineEndings("\n").TrimEnd('\n');

@@ -12,7 +12,7 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// Real cores on a network and disks in memory. The library takes no clock, so time is real: a seed repeats the faults,
 /// and not the threads.
 /// </summary>
-internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
+internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(150);
 
@@ -156,6 +156,7 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
             StallAfter = ElectionTimeout,
             HandOverAfter = ElectionTimeout,
             PromotionAfter = TimeSpan.Zero,
+            ReplaceDeadVotersAfter = ReplaceAfter,
         };
         var started = new CoreNode(this, node, options, storage, _random.Next());
         await started.StartAsync();

@@ -14,6 +14,13 @@ public sealed class ReplicationMutantTests
 
     public static TheoryData<string> DiskMutants => [.. ReplicationMutants.OfDisks];
 
+    public static TheoryData<string> SpareMutants => [.. ReplacementMutants.All];
+
+    [Theory]
+    [MemberData(nameof(SpareMutants))]
+    public Task Real_cores_replace_voters_wrongly_with_the_mutant(string mutant) =>
+        CatchAsync(mutant, CoreCluster.RunReplacementsAsync);
+
     [Theory]
     [MemberData(nameof(DiskMutants))]
     public Task Real_cores_misjudge_a_disk_with_the_mutant(string mutant) =>

@@ -42,6 +42,10 @@ public sealed class SimulationTests
     [Fact, Long]
     public Task Real_cores_give_way_only_to_better_disks() => RunCoresAsync(Seeds(4), CoreCluster.RunDiskFaultsAsync);
 
+    [Fact, Long]
+    public Task Real_cores_replace_dead_voters_one_for_one() =>
+        RunCoresAsync(Seeds(ReplacementSchedule.Kinds), CoreCluster.RunReplacementsAsync);
+
     private static Task RunCoresAsync(IEnumerable<int> seeds, Func<int, Task<History>> run) =>
         Parallel.ForEachAsync(
             seeds,
