@@ -95,6 +95,15 @@ public sealed record NodeReport
     /// <summary>How many revisions stay readable; null for all.</summary>
     public long? KeepRevisions { get; init; }
 
+    /// <summary>
+    /// Changes when the cluster is restored, recovered or recreated. It is null before the first write, and from an
+    /// older node.
+    /// </summary>
+    public string? Incarnation { get; init; }
+
+    /// <summary>The options that should be equal on all voters; null from an older node.</summary>
+    public IReadOnlyList<NodeSetting>? Settings { get; init; }
+
     /// <summary>The options that the node was started with, without secrets.</summary>
     public IReadOnlyDictionary<string, string> Options
     {
@@ -113,7 +122,17 @@ public sealed record LatencyInfo(long Count, double P50Ms, double P99Ms, double 
 /// <summary>Another node, as a node knows it.</summary>
 /// <param name="Id">Its id.</param>
 /// <param name="RoundTrip">The heartbeat round-trip time; null if no heartbeats were sent to the node.</param>
-public sealed record PeerInfo(string Id, LatencyInfo? RoundTrip);
+public sealed record PeerInfo(string Id, LatencyInfo? RoundTrip)
+{
+    /// <summary>Why the reporting node can't connect to it; null unless that is known to fail.</summary>
+    public string? LinkFailure { get; init; }
+}
+
+/// <summary>An option that should be equal on all voters.</summary>
+/// <param name="Name">Its name, without the leading dashes.</param>
+/// <param name="Value">The value in effect.</param>
+/// <param name="MustMatch">Whether a difference changes what the cluster does.</param>
+public sealed record NodeSetting(string Name, string Value, bool MustMatch);
 
 /// <summary>How far back a history reaches.</summary>
 /// <param name="OldestRevision">The oldest revision that can be read.</param>

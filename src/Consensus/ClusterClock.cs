@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Consensus;
 
 /// <summary>
 /// The clock for the timestamps in the history ("cluster time"). It follows this machine's wall clock as long as that
-/// advances like the monotonic clock and agrees with most other nodes.
+/// advances like the monotonic clock and agrees with most voters.
 /// <para>
 /// A jump is followed only after it has lasted, because the log's time never goes back. A leader that was a day ahead
 /// for a few seconds would expire a day of history and idempotency keys, and leave that time in the log. It is not
@@ -46,7 +46,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
     private readonly Lock _gate = new();
 
-    // The last sample of each other node's wall clock, by the node's name.
+    // The last sample of each other voter's wall clock, by the node's name.
     private readonly Dictionary<string, Sample> _peerSamples = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
 
@@ -68,9 +68,11 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     // Whether two wall clocks have ever agreed with cluster time. Until then, it may have been wrong from the start.
     private bool _isConfirmed;
 
-    // The confirmed time that another node reported last. It breaks a tie between two clocks, which is usual on a
-    // follower: that has a sample of the leader only, while the leader has samples of all nodes.
+    // The confirmed time that another node reported last. It breaks a tie between two clocks.
     private Sample? _reportedConfirmed;
+
+    // The value of LocalVotes at the last sample.
+    private bool _localVotes = true;
 
     /// <summary>
     /// Raised when the time has moved forward by more than a second, so that timers set for a time of day are late.
@@ -93,6 +95,13 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// The total time for which this machine was suspended. The monotonic clock stands still during suspension.
     /// </summary>
     internal Func<TimeSpan> Slept { private get; init; } = static () => TimeSpan.Zero;
+
+    /// <summary>
+    /// Whether a node votes. Only voters' clocks count, because any number of read replicas may share one machine.
+    /// </summary>
+    internal Func<string, bool> IsVoter { private get; init; } = static _ => true;
+
+    internal Func<bool> LocalVotes { private get; init; } = static () => true;
 
     /// <summary>How far the wall clock is ahead of cluster time.</summary>
     public TimeSpan Error => Wall - GetUtcNow();
@@ -141,8 +150,19 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     {
         var wall = WallOffset(local, out var now);
         var requested = Math.Min(now, ToTicks(local, requestedAt));
+        var counts = IsVoter(node);
+#if CHAOS
+        counts |= StateMachine.Mutant.Is(StateMachine.Mutant.CountReplicaClocks);
+#endif
         lock (_gate)
         {
+            _localVotes = LocalVotes();
+            if (!counts)
+            {
+                _ = _peerSamples.Remove(node);
+                return TimeSpan.FromTicks(ToSample(clock).Offset - _offset);
+            }
+
             if (!_peerSamples.ContainsKey(node))
             {
                 RemoveOldSamples(now);
@@ -298,9 +318,15 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// <summary>How far a gradual correction may move the offset, for the time since it was last chosen.</summary>
     private long MaxSlew(long now) => Math.Max(0, now - _offsetChosenAt) / SlewFactor;
 
-    /// <summary>The median offset of the nodes' wall clocks; null when there is no recent sample.</summary>
+    /// <summary>The median offset of the voters' wall clocks; null when there is no recent sample.</summary>
     private long? MedianOffset(long wall, long now)
     {
+        // A node without a vote may have a sample of the leader only, whose confirmed time stands for all voters.
+        if (!_localVotes && _reportedConfirmed is { } reported && reported.IsRecent(now))
+        {
+            return reported.Offset;
+        }
+
         // One element for each other node, and one for this one. The bound protects the stack: with samples of more
         // nodes than a cluster can have members, the span is empty and there is no median.
         var capacity = _peerSamples.Count <= ClusterConfiguration.MaximumMembers ? _peerSamples.Count + 1 : 0;
@@ -319,7 +345,11 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             return null;
         }
 
-        readings[count++] = wall;
+        if (_localVotes)
+        {
+            readings[count++] = wall;
+        }
+
         readings[..count].Sort();
 
         // The two middle values, which are the same one if the count is odd.

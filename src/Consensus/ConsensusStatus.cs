@@ -69,6 +69,9 @@ public sealed record MemberStatus(
 
     /// <summary>The recent round-trip times of its heartbeats; null for this node itself.</summary>
     public LatencyWindow? RoundTrips { get; init; }
+
+    /// <summary>Why this node can't connect to its peer port; null unless that is known to fail.</summary>
+    public string? LinkFailure { get; init; }
 }
 
 /// <summary>The progress of a snapshot transfer.</summary>

@@ -64,6 +64,10 @@ public interface IProposer
     /// How long the leader may take. It should end before the caller's deadline, so that the leader's response arrives
     /// in time and the outcome need not be unknown.
     /// </param>
+    /// <param name="authorizedAt">
+    /// The log index of the rows against which the caller was checked; <see cref="long.MaxValue"/> if no row decided
+    /// that. The leader does not accept the transactions if a token, role or issuer has changed since.
+    /// </param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     /// <returns>
     /// A result for each, as from <see cref="ProposeAsync"/> on the leader. Null when they can't be forwarded like
@@ -73,6 +77,7 @@ public interface IProposer
         Member leader,
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         TimeSpan wait,
+        long authorizedAt,
         CancellationToken cancellation
     ) => ValueTask.FromResult<Proposal[]?>(null);
 }

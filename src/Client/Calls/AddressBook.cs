@@ -49,13 +49,18 @@ internal sealed class AddressBook(RaftClusterOptions options)
             && shown != endpoint.Cluster
         )
         {
-            endpoint.Session = session;
+            lock (endpoint)
+            {
+                endpoint.Incarnation = shown.ToHeader();
+                endpoint.Session = session;
+            }
         }
     }
 
     internal sealed class Endpoint
     {
         internal volatile string? Session;
+        internal volatile string? Incarnation;
 
         internal ClusterIdentity? Cluster => ClusterIdentity.Of(Session);
     }

@@ -229,6 +229,12 @@ internal sealed class AttemptSender(
             request.Headers.Put("Raft-Session", token);
         }
 
+        // A linked site accepts this cluster's session tokens, so those don't keep a write from it.
+        if (call.IsWrite && addresses.FindLearned(endpoint)?.Source.Incarnation is { } incarnation)
+        {
+            request.Headers.Put(ClusterIdentity.Header, incarnation);
+        }
+
         if (call.ContentType is { } type)
         {
             body!.Headers.Put("Content-Type", type);

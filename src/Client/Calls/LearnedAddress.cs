@@ -50,7 +50,10 @@ internal sealed class LearnedAddress(AddressBook.Endpoint source, TimeProvider t
             return attempt;
         }
 
-        if ((shown is null || IsOwn(shown)) && !(hasSentProof && SessionTracker.IsRejected(response.Problem)))
+        var isRejected =
+            response.Problem?.Field == ClusterIdentity.Header
+            || (hasSentProof && SessionTracker.IsRejected(response.Problem));
+        if ((shown is null || IsOwn(shown)) && !isRejected)
         {
             return attempt;
         }

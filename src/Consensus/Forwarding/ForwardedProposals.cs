@@ -10,21 +10,35 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 internal static class ForwardedProposals
 {
     /// <summary>Proposes the batches of one frame.</summary>
+    /// <param name="accessIndex">
+    /// The index of the last change of a token, role or issuer. A batch that was authorized before it is not accepted.
+    /// The follower then forwards the request itself, so that this node checks the caller.
+    /// </param>
     /// <returns>
     /// For each batch, the outcomes of its transactions; null for a batch of which nothing was accepted.
     /// </returns>
     public static async ValueTask<Proposal[]?[]> ProposeAsync(
         Proposer proposer,
         ProposalBatch[] batches,
+        long accessIndex,
         TimeProvider time
     )
     {
+#if CHAOS
+        accessIndex = StateMachine.Mutant.Is(StateMachine.Mutant.TrustStaleTokens) ? 0 : accessIndex;
+#endif
         using var timeouts = new Timeouts(time);
 
         // Deferred proposals are only queued. ProposeWaiting then proposes them all, so that they can share an entry.
         var proposals = new Task<Proposal[]>[batches.Length];
         for (var at = 0; at < batches.Length; at++)
         {
+            if (batches[at].AuthorizedAt < accessIndex)
+            {
+                proposals[at] = Task.FromResult<Proposal[]>([]);
+                continue;
+            }
+
             var timeout = timeouts.Of(batches[at].Wait);
             proposals[at] = Task.WhenAll(
                 batches[at]
@@ -47,7 +61,7 @@ internal static class ForwardedProposals
     {
         if (!Array.Exists(responses, static response => response is Proposal.NoSpace))
         {
-            return responses;
+            return responses is [] ? null : responses;
         }
 
         return Array.TrueForAll(responses, static response => response is Proposal.NoSpace)

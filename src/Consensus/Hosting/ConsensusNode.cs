@@ -168,8 +168,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         Member leader,
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         TimeSpan wait,
+        long authorizedAt,
         CancellationToken cancellation
-    ) => _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait), cancellation);
+    ) => _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait, authorizedAt), cancellation);
 
     public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
         Core.ReadIndex.ConfirmLeadershipAsync(cancellation);

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.CatchUp;
+using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Forwarding;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
@@ -21,6 +22,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     private readonly SnapshotReceiver _receiver;
     private readonly LogCompactor _compactor;
     private readonly PeerService _service;
+    private readonly LinkWatch _links;
 
     public ConsensusParts(
         ConsensusOptions options,
@@ -43,6 +45,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         {
             History = () => UnixTime.FromMicroseconds(rows.Applied.Time),
             Slept = SystemUptime.Slept(machineTime),
+            IsVoter = node => Array.IndexOf(Core!.Peers.VoterNames, node) >= 0,
+            LocalVotes = () => Core!.Peers.LocalVotes,
         };
 
         // The core, with real connections.
@@ -134,6 +138,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
         // The components that serve this node and its peers.
         Replicas = new VoterReplicas(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
+        _links = new LinkWatch(core.Peers, time, logger);
         Report = new StatusReport(
             options,
             log,
@@ -150,6 +155,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             core.Rebuild,
             core.RollbackDetector,
             core.Reachability,
+            _links,
             core.DiskWatch,
             storage.FirstWrite,
             time
@@ -196,6 +202,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     {
         await Core.StartAsync(() => Server.Open(_service), token);
         Core.Reachability.Start();
+        _links.Start();
         Core.DiskWatch.Start();
         _compactor.Start();
         Scrubber.Start();
@@ -204,12 +211,14 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     /// <summary>Stops following and leading, and finishes applying what is committed.</summary>
     public async Task StopAsync(CancellationToken token)
     {
+        await _links.DisposeAsync();
         await Core.StopAsync(Server.Close, token);
         await _applying.DrainAsync(token);
     }
 
     public async ValueTask DisposeAsync()
     {
+        await _links.DisposeAsync();
         await Scrubber.DisposeAsync();
         await _compactor.DisposeAsync();
         await Core.DisposeAsync();

@@ -67,11 +67,13 @@ internal sealed class PeerService(
     {
         // A newly elected leader must first commit an entry of its own term.
         await core.KnownLeader.WaitForFirstCommitAsync(token);
+        // Until it has also applied that entry, it may not know of a revocation that its predecessor acknowledged.
+        var accessIndex = rows.Applied.Term < core.Persistent.LeaderTerm ? long.MaxValue : rows.AccessIndex;
         // When a disk is low, return null for each batch. The follower then forwards the complete requests instead, and
         // the request layer decides which writes are still allowed, and words the rejection.
         return options.DiskSpace?.Invoke().IsLow == true || report.VotersLowOnSpace.Count > 0
             ? new Proposal[]?[batches.Length]
-            : await ForwardedProposals.ProposeAsync(core.Proposer, batches, time);
+            : await ForwardedProposals.ProposeAsync(core.Proposer, batches, accessIndex, time);
     }
 
     ValueTask<byte[]> IPeerHandler.ReceiveSnapshotAsync(

@@ -28,6 +28,7 @@ internal sealed class StatusReport(
     Rebuild rebuild,
     RollbackDetector rollback,
     LeaderReachability reachability,
+    LinkWatch links,
     DiskWatch disk,
     FirstWrite firstWrite,
     TimeProvider time
@@ -209,6 +210,7 @@ internal sealed class StatusReport(
             // A link has the version 0 before its first handshake.
             StateVersion = peer?.Link is { StateVersion: > 0 and var reported } ? reported : null,
             RoundTrips = peer?.RoundTrips?.Recent,
+            LinkFailure = peer is null ? null : links.FailureOf(peer),
             DiskHealth = peer?.DiskHealth ?? DiskHealth.Ok,
         };
     }

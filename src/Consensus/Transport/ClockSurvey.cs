@@ -12,8 +12,8 @@ internal static class ClockSurvey
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Whether the nodes whose clocks agree with this machine's are, with it, a majority of the members other than
-    /// read replicas. A starting node checks this when its history is ahead of its clock, to learn which is wrong.
+    /// Whether the nodes whose clocks agree with this machine's are, with it, a majority of the voters.
+    /// A starting node checks this when its history is ahead of its clock, to learn which is wrong.
     /// </summary>
     /// <param name="configuration">The members, and the index of their configuration entry.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
@@ -27,7 +27,7 @@ internal static class ClockSurvey
         ImmutableArray<Member> others =
         [
             .. configuration
-                .Configuration.Members.Where(each => !each.IsReplica)
+                .Configuration.Members.Where(each => each.IsVoter)
                 .Select(each => each.Member)
                 .Where(member => member.Id != options.Self.Id),
         ];

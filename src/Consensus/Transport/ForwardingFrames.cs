@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// </summary>
 /// <remarks>
 /// <code>
-/// propose = checksum of the rest:u64, count:i32, batches
+/// propose = checksum of the rest:u64, count:i32, batches, and for each batch: authorized at:i64
 /// batch   = wait in ms:i64, count:i32, and for each transaction: length:i32, bytes
 /// reply   = for each batch: count:i32 (0 if it was not accepted), and that many responses
 /// </code>
@@ -43,7 +43,7 @@ internal static class ForwardingFrames
         var length = Frame.HeadLength + ProposeHeadLength;
         foreach (var batch in batches)
         {
-            length += BatchHeadLength;
+            length += BatchHeadLength + sizeof(long);
             foreach (var transaction in batch.Transactions)
             {
                 length += sizeof(int) + transaction.Length;
@@ -68,6 +68,12 @@ internal static class ForwardingFrames
             }
         }
 
+        // Leaders of earlier releases ignore what follows the batches.
+        for (var at = 0; at < batches.Count; at++)
+        {
+            body.I64(batches[at].AuthorizedAt);
+        }
+
         Frame.WriteChecksum(frame);
     }
 
@@ -90,6 +96,11 @@ internal static class ForwardingFrames
             }
 
             batches[at] = new ProposalBatch(transactions, wait);
+        }
+
+        for (var at = 0; at < batches.Length && reader.Remaining > 0; at++)
+        {
+            batches[at] = batches[at] with { AuthorizedAt = reader.I64() };
         }
 
         return batches;

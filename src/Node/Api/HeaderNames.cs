@@ -25,6 +25,12 @@ internal static class HeaderNames
     public const string W = "Raft-W";
     public const string Wait = "Raft-Wait";
 
+    /// <summary>
+    /// The cluster that a request is meant for. It lacks the prefix, because earlier releases reject unknown headers
+    /// that have it.
+    /// </summary>
+    public const string Incarnation = "RaftCluster-Incarnation";
+
     // Headers of responses.
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";

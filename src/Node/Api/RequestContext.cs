@@ -29,6 +29,13 @@ internal abstract partial class RequestContext : IRowMeter
     /// <summary>The authenticated caller; null when the request needs no token.</summary>
     public Caller? Caller { get; set; }
 
+    /// <summary>How far this node had applied the log before it authenticated the caller.</summary>
+    public AccessMark AuthorizedAt
+    {
+        get => Caller is null or { Name: Authenticator.FileTokenName } ? AccessMark.Final : field;
+        set;
+    }
+
     /// <summary>
     /// The name under which the request reserves memory, because each caller may use only a share of a budget; null
     /// when no tokens are required.
@@ -41,7 +48,7 @@ internal abstract partial class RequestContext : IRowMeter
     public virtual CallerAccount? Account => null;
 
     /// <summary>The caller with its present rights and limits; null if its token is no longer valid.</summary>
-    protected virtual Caller? CurrentCaller => Caller;
+    public virtual Caller? CurrentCaller => Caller;
 
     /// <summary>
     /// A lease that the caller was already found to have access to; 0 for none. It is cached because the check may read

@@ -64,7 +64,13 @@ internal sealed class WriteThrottle
 
         return IsNeeded(request, bytes)
             ? ProposeToThrottledAsync(request, leader, transactions, bytes, deadline)
-            : request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.RemainingForLeader, deadline.Token);
+            : request.Node.Consensus.ProposeToAsync(
+                leader,
+                transactions,
+                deadline.RemainingForLeader,
+                request.AuthorizedAt.Index,
+                deadline.Token
+            );
     }
 
     /// <summary>Waits until the throttle admits a write, and then proposes it.</summary>
@@ -150,7 +156,13 @@ internal sealed class WriteThrottle
             bytes,
             () =>
                 request
-                    .Node.Consensus.ProposeToAsync(leader, transactions, deadline.RemainingForLeader, deadline.Token)
+                    .Node.Consensus.ProposeToAsync(
+                        leader,
+                        transactions,
+                        deadline.RemainingForLeader,
+                        request.AuthorizedAt.Index,
+                        deadline.Token
+                    )
                     .AsTask(),
             timedOut: () => [.. transactions.Select(static _ => new Proposal.Overloaded())],
             deadline

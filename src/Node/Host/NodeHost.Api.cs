@@ -61,8 +61,12 @@ internal sealed partial class NodeHost
         // Freshness tracks how stale this node may be, and the gate holds a read until the node is fresh enough.
         var freshness = new Freshness(time);
         var gate = new ReadGate(consensus, store, freshness);
-        var forwarder = new Forwarder(options, time, () => consensus.Status.Members.Select(member => member.Member));
         var log = logging.CreateLogger("RaftCluster.Node.Http");
+        var sessions = new SessionHistory(history, consensus, store, time, log);
+        var forwarder = new Forwarder(options, time, () => consensus.Status.Members.Select(member => member.Member))
+        {
+            Cluster = sessions,
+        };
         // Cancelled when the node is about to exit, which ends the requests that still wait.
         var ending = new CancellationTokenSource();
         var health = new Health(consensus, store, checkWritable, time)
@@ -79,7 +83,6 @@ internal sealed partial class NodeHost
         feeds.Dropped.IsDiskLow = () => space?.GetRecent().IsLow == true;
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
-        var sessions = new SessionHistory(history, consensus, store, time, log);
 
         var api = new Http.HttpServices
         {
@@ -169,6 +172,7 @@ internal sealed partial class NodeHost
             new ConflictsCollector(api),
             new FailuresCollector(api.Failures),
             new ClockCollector(api.Time),
+            new MemberCollector(options, api.Consensus, api.SessionHistory),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds)
         );
         if (api.Space is { } space)

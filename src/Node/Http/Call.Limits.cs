@@ -39,8 +39,7 @@ internal sealed partial class Call
     public bool IsForwardedByNode =>
         Request.Headers.ContainsKey(HeaderNames.ForwardedBy) && api.Options.Security.IsFromNode(Request);
 
-    protected override Caller? CurrentCaller =>
-        api.Authenticator?.Find(HttpCredentials.Of(Request, api.Options.Security));
+    public override Caller? CurrentCaller => api.Authenticator?.Find(HttpCredentials.Of(Request, api.Options.Security));
 
     /// <summary>Admits the request under its caller's limits, before its body is read.</summary>
     /// <returns>Why it may not pass; null if it may.</returns>

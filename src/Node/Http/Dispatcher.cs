@@ -81,9 +81,29 @@ internal sealed class Dispatcher(HttpServices api)
             return call.RejectAsync(rejection);
         }
 
+        if (call.Request.Headers[HeaderNames.Incarnation] is [{ } meant] && !api.SessionHistory.MayBe(meant))
+        {
+            return RejectMisdirectedAsync(call);
+        }
+
         return api.WebOrigins is not null && AllowedOrigins.IsPreflight(call.Request)
             ? AllowedOrigins.RespondWithPreflightAsync(call)
             : Routes.RespondAsync(call);
+    }
+
+    /// <summary>Rejects a request for another cluster, whose node had this address before.</summary>
+    private ValueTask RejectMisdirectedAsync(Call call)
+    {
+        // The handshake of a WebSocket must fail, or the forwarding node would relay this rejection as final.
+        call.IsSocket = false;
+        var responded = call.RejectAsync(
+            Problem.Malformed(
+                HeaderNames.Incarnation,
+                $"the request is meant for another cluster than {api.SessionHistory.Incarnation}; nothing was done"
+            )
+        );
+        call.Response.Headers[HeaderNames.ForwardRejected] = "true";
+        return responded;
     }
 
     private static Problem? CheckLength(in RequestTarget target) =>

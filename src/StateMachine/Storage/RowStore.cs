@@ -43,6 +43,7 @@ public sealed partial class RowStore : IStateMachine
         _options = options;
         _instance = instance;
         _definitionsVersion = instance.Application.LeaderlessChanges;
+        _accessIndex = instance.Start.Index;
         _view = instance.ViewAt(instance.Start);
         // The count index, which counts a range without reading its rows, may be behind the rows.
         if (instance.Counts.End < instance.Start.Revision)

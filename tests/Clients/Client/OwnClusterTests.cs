@@ -20,6 +20,8 @@ public sealed class OwnClusterTests : IDisposable
         ["n3"] = new(3, 5),
     };
 
+    private bool _areLinked;
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private IEnumerable<(string, string?)> SentToN2 =>
@@ -42,6 +44,18 @@ public sealed class OwnClusterTests : IDisposable
 
         Assert.Equal(["n1", "n1", "n1", "n1"], _written);
         Assert.Equal([("/livez", null)], SentToN2);
+    }
+
+    [Fact]
+    public async Task Linked_site_that_takes_over_a_checked_address_applies_no_write()
+    {
+        using var client = Open();
+        await PutAsync(client, 2);
+        (_clusters["n2"], _areLinked) = (new(2, 5), true);
+
+        await PutAsync(client, 1);
+
+        Assert.Equal(["n1", "n2", "n1"], _written);
     }
 
     [Fact]
@@ -136,7 +150,21 @@ public sealed class OwnClusterTests : IDisposable
             ("Raft-Leader", "n2"),
             ("Raft-Node", asked.Host == "n1" ? nameOfEndpoint : asked.Host),
         ];
-        if (SessionToken.TryParse(asked.Header("Raft-Session"), out var sent) && sent.History != cluster)
+        if (
+            _areLinked
+            && asked.Header("RaftCluster-Incarnation") is { } meant
+            && meant != $"{cluster.ClusterId:x16}-{cluster.Epoch:x8}"
+        )
+        {
+            return Script.Response(
+                400,
+                """{"code":"malformed","field":"RaftCluster-Incarnation"}""",
+                "application/json",
+                []
+            );
+        }
+
+        if (!_areLinked && SessionToken.TryParse(asked.Header("Raft-Session"), out var sent) && sent.History != cluster)
         {
             return Script.Response(400, """{"code":"malformed","field":"Raft-Session"}""", "application/json", headers);
         }

@@ -262,7 +262,7 @@ public sealed class ClusterClockTests
     }
 
     /// <summary>A machine's two clocks, which go when they are told to.</summary>
-    private sealed class Clocks(DateTimeOffset start) : TimeProvider
+    internal sealed class Clocks(DateTimeOffset start) : TimeProvider
     {
         private TimeSpan _steady = TimeSpan.FromHours(1);
         private TimeSpan _ahead = start - DateTimeOffset.MinValue - TimeSpan.FromHours(1);

@@ -189,11 +189,18 @@ public sealed class DiskAdmissionTests : IDisposable
         var costly = Encode([.. Enumerable.Repeat(Append("k", 1), 60)]);
 
         var answer = await leader.ProposeAsync(costly, Durability.Quorum, Cancellation);
-        var alone = await follower.ProposeToAsync(leader.Status.Self, [costly], TimeSpan.FromMinutes(1), Cancellation);
+        var alone = await follower.ProposeToAsync(
+            leader.Status.Self,
+            [costly],
+            TimeSpan.FromMinutes(1),
+            authorizedAt: long.MaxValue,
+            Cancellation
+        );
         var mixed = await follower.ProposeToAsync(
             leader.Status.Self,
             [costly, TestCluster.Put("a", "")],
             TimeSpan.FromMinutes(1),
+            authorizedAt: long.MaxValue,
             Cancellation
         );
 

@@ -149,7 +149,8 @@ internal static class BatchWrite
             {
                 var inputs = Array.ConvertAll(items, static item => item.Input);
                 var problem =
-                    await SessionCheck.SettleAsync(request, deadline)
+                    await Reauthorization.CheckAsync(request, deadline)
+                    ?? await SessionCheck.SettleAsync(request, deadline)
                     ?? await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline);
                 if (problem is not null)
                 {

@@ -26,10 +26,17 @@ internal static class LeaderPath
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
 
-            // Reject a session token for a revision that the cluster has lost, as after a rollback.
-            if (leads && await SessionCheck.SettleAsync(request, deadline) is { } lost)
+            // Reject a revoked caller, and a session token for a revision that the cluster has lost.
+            if (
+                leads
+                && (
+                    await Reauthorization.CheckAsync(request, deadline)
+                    ?? await SessionCheck.SettleAsync(request, deadline)
+                )
+                    is { } outdated
+            )
             {
-                await request.RejectAsync(lost);
+                await request.RejectAsync(outdated);
                 return;
             }
 

@@ -31,6 +31,11 @@ internal static class ProposalPath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
+                if (await Reauthorization.CheckAsync(request, deadline) is { } revoked)
+                {
+                    return conclude(request, null, new Result.Rejected(revoked));
+                }
+
                 var (proposal, rejection) = await Proposals.DecideAsync(request, change, key: null, deadline);
                 if (proposal is not Proposal.NotLeader)
                 {

@@ -24,10 +24,16 @@ internal static class WritePath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                // Reject a session token for a revision that the cluster has lost, as after a rollback.
-                if (await SessionCheck.SettleAsync(request, deadline) is { } lost)
+                // Reject a revoked caller, and a session token for a revision that the cluster has lost.
+                if (
+                    (
+                        await Reauthorization.CheckAsync(request, deadline)
+                        ?? await SessionCheck.SettleAsync(request, deadline)
+                    ) is
+                    { } outdated
+                )
                 {
-                    await request.RejectAsync(lost);
+                    await request.RejectAsync(outdated);
                     return;
                 }
 

@@ -77,7 +77,11 @@ function majority(add, nodes, leader, asked) {
 /** The advice for replicas that differ would destroy an older history. */
 function histories(add, nodes, reports) {
   const older = withOlderHistory(reports).map(node => node.id).join(', ');
-  if (older) {
+  const leaders = nodes.filter(node => node.view?.role === 'leader').map(node => node.id);
+  if (older && leaders.length > 1) {
+    add('critical', 'history', `${leaders.join(' and ')} lead separate clusters. The older one is on ${older}.`,
+      'Leave the older cluster running, and stop the node that has started the newer one.', 'raftctl doctor');
+  } else if (older) {
     add('critical', 'history', `An older history is on ${older}: a majority restarted with empty folders.`,
       'To keep the older data, stop all nodes and recover from those folders. To keep the newer data, empty them.',
       'raftctl doctor');
@@ -141,7 +145,7 @@ function working(add, node, leader) {
       `See its peer address, ${link.peer}, and what is in between.`, 'raftctl doctor');
   }
   if (view.leaderUnreachable) {
-    add('critical', `unreachable-${id}`, `${id} serves no writes and no fresh reads: ${view.leaderUnreachable}`,
+    add('critical', `unreachable-${id}`, `${id} is not ready: ${view.leaderUnreachable}`,
       'Every node must be able to connect to every other one: see the firewall of the leader’s peer port.',
       'raftctl doctor');
   }

@@ -52,6 +52,8 @@ internal sealed partial class SessionHistory(
     // When a client last showed a lost position, in microseconds since 1970; 0 if none has.
     private long _lostPositionAt;
 
+    private volatile Tuple<ulong?, string>? _incarnation;
+
     /// <summary>When a client last showed this node a lost position, in microseconds since 1970; 0 for never.</summary>
     public long LostPositionAt => Volatile.Read(ref _lostPositionAt);
 
@@ -64,6 +66,33 @@ internal sealed partial class SessionHistory(
 
     /// <summary>The cluster id and the epoch, or the mark in its place, that this node puts into tokens.</summary>
     public History Current => HistoryOf(consensus.SessionNonce ?? 0);
+
+    /// <summary>
+    /// <see cref="Current"/> as <c>ID-MARK</c> in hexadecimal, or only the id while this node does not know the mark.
+    /// It is final from the first write on.
+    /// </summary>
+    public string Incarnation
+    {
+        get
+        {
+            var nonce = consensus.SessionNonce;
+            if (_incarnation is not { } cached || cached.Item1 != nonce)
+            {
+                var mark = nonce is { } known ? $"-{HistoryOf(known).Epoch:x8}" : "";
+                _incarnation = cached = new(nonce, $"{cluster.ClusterId:x16}{mark}");
+            }
+
+            return cached.Item2;
+        }
+    }
+
+    /// <summary>The incarnation for reports; null until it is final.</summary>
+    public string? FinalIncarnation => store.Applied.Revision > 0 ? Incarnation : null;
+
+    /// <summary>Whether an incarnation may be this one. Either side may lack the mark.</summary>
+    public bool MayBe(string incarnation) =>
+        Incarnation.StartsWith(incarnation, StringComparison.OrdinalIgnoreCase)
+        || incarnation.StartsWith(Incarnation, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>The token of a session that has seen a revision.</summary>
     /// <param name="term">The term of the leader that reported it, if this node may not have applied it yet.</param>

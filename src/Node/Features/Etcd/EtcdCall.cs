@@ -47,7 +47,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     public override void CountScanned(long rows) => http.CountScanned(rows);
 
     /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>
-    protected override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
+    public override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
 
     public Deadline Deadline => deadline;
 
@@ -111,6 +111,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         var step = new EtcdCall(http, stepDeadline, outlivesClient ? CancellationToken.None : aborted)
         {
             Caller = Caller,
+            AuthorizedAt = AuthorizedAt,
             Credentials = Credentials,
             IsForwarded = IsForwarded,
             IsStep = true,

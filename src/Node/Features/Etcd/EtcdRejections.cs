@@ -46,6 +46,7 @@ internal static class EtcdRejections
             ProblemCode.Forbidden => EtcdStatus.PermissionDenied,
             ProblemCode.DiskFull or ProblemCode.QuotaExceeded => EtcdStatus.NoSpace,
             ProblemCode.NoLeader => EtcdStatus.NoLeader,
+            ProblemCode.Unauthenticated => EtcdStatus.InvalidToken,
             ProblemCode.CommitTimeout or ProblemCode.NotCaughtUp => EtcdStatus.TimedOut,
             ProblemCode.Overloaded or ProblemCode.RateLimited => EtcdStatus.TooManyRequests,
             ProblemCode.NotSupported => EtcdStatus.NotCapable,

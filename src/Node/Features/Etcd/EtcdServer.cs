@@ -233,6 +233,7 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
         var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
         if (!method.IsPublic)
         {
+            http.AuthorizedAt = AccessMark.Of(api.Store.Applied);
             // The caller is null if it is rejected, or if authentication is off.
             (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
             // EnterAccount admits the call under the caller's rate limits, and returns the error if one is exceeded.
@@ -431,6 +432,7 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
         {
             UsedBudget = budget,
             Caller = http.Caller,
+            AuthorizedAt = http.AuthorizedAt,
             Credentials = credentials,
             IsForwarded = IsForwarded(http),
             NeedsLeader = http.Request.Headers["hasleader"].ToString() == "true",

@@ -76,6 +76,11 @@ internal static class LeaderCalls
         try
         {
             using var response = await forwarder.SendAsync(request, deadline.Token);
+            if (response.Headers.Contains(HeaderNames.ForwardRejected))
+            {
+                return (Forwarded.NothingDone, null);
+            }
+
             var status = await ReadAsync(call, response, deadline.Token);
             // NothingDone makes the caller retry. That is right if the node no longer leads, or if it is unavailable
             // and a repeat is harmless. NotCapable has the code Unavailable too, but a retry would not help.

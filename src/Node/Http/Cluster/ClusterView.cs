@@ -45,7 +45,7 @@ internal static class ClusterView
             status.Self.Id,
             HttpCodes.Text(status.Role),
             LeaderBody.Of(status.Leader),
-            status.LeaderUnreachable,
+            status.LeaderUnreachable ?? (status.Leader is null ? null : api.Health.WhyNotForward(status.Leader.Id)),
             status.Term,
             status.FirstIndex,
             status.LastIndex,

@@ -24,6 +24,8 @@ internal sealed record NodeBody(
         LatencyBody? Sync,
     PeerBody[] Peers,
     HistoryBody History,
+    [Described("Changes when the cluster is restored, recovered or recreated. Absent before the first write.")]
+        string? Incarnation,
     [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
         DateTimeOffset? FirstWriteAt,
     [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
@@ -52,6 +54,7 @@ internal sealed record NodeBody(
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
     [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
     [Described("The two root budgets, memory and files, each followed by its pools.")] BudgetBody[] Budgets,
+    [Described("The options that should be equal on all voters.")] Setting[] Settings,
     [Described("The options that were specified at its start; values of secrets are (hidden).")]
         Dictionary<string, string> Options
 );
@@ -76,7 +79,10 @@ internal sealed record PeerBody(
     string Id,
     [Described("How long it took to respond to heartbeats; null when this node sent it none.")]
     [property: JsonIgnore(Condition = Never)]
-        LatencyBody? RoundTrip
+        LatencyBody? RoundTrip,
+    [Described("Why this node can't connect to its peer port; null unless that is known to fail.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? LinkFailure
 );
 
 /// <summary>The range of revisions that are still readable, and the time of the oldest one.</summary>

@@ -78,8 +78,16 @@ internal static class NodeView
             api.Diagnosis.Now,
             NodeDiagnosis.ClockSource(),
             Sync: LatencyBody.Of(api.Diagnosis.Syncs.Read()),
-            Peers: [.. peers.Select(peer => new PeerBody(peer.Member.Id, LatencyBody.Of(peer.RoundTrips?.Read())))],
+            Peers:
+            [
+                .. peers.Select(peer => new PeerBody(
+                    peer.Member.Id,
+                    LatencyBody.Of(peer.RoundTrips?.Read()),
+                    peer.LinkFailure
+                )),
+            ],
             History: new(history.Oldest, history.Newest, history.OldestAt),
+            Incarnation: api.SessionHistory.FinalIncarnation,
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             LostPositionAt: TimeOf(api.SessionHistory.LostPositionAt),
@@ -117,6 +125,7 @@ internal static class NodeView
             KeepRevisions: options.KeepRevisions,
             HeapBytes: api.Budgets.Plan.Heap,
             Budgets: [.. api.Budgets.All.Select(ToBody)],
+            Settings: ClusterSettings.Of(options),
             Options: options.SpecifiedValues.ToDictionary(
                 option => option.Name,
                 option => OptionRedaction.Redact(option.Name, option.Value)

@@ -35,6 +35,7 @@ internal sealed partial class Forwarder
 
         request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(wait));
         request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
+        request.Headers.TryAddWithoutValidation(HeaderNames.Incarnation, Cluster.Incarnation);
 
         // This proves that the request comes from a node. The leader then does not count it against the caller's limits
         // again, and its audit log names this node.

@@ -73,7 +73,7 @@ internal static class OptionList
         (option.Default ?? FormatDefault(option)) is { } text ? $"{option.Help} (default {text})" : option.Help;
 
     /// <summary>Formats the initial value of an option's property; null if the help shows no default for it.</summary>
-    private static string? FormatDefault(OptionAttribute option)
+    public static string? FormatDefault(OptionAttribute option)
     {
         // Only the initial values are read, so the required members get placeholders.
         var defaults = new NodeOptions
@@ -85,7 +85,13 @@ internal static class OptionList
             Members = [],
             ClusterId = 0,
         };
-        var value = Array.Find(Declared, entry => entry.Option == option).Property?.GetValue(defaults);
+        return Format(option, defaults);
+    }
+
+    /// <summary>Formats an option's value; null for none, and for switches, files and most custom options.</summary>
+    public static string? Format(OptionAttribute option, NodeOptions options)
+    {
+        var value = Array.Find(Declared, entry => entry.Option == option).Property?.GetValue(options);
         return (option, value) switch
         {
             // For some options null means no limit, and they have a word for that. The others have no default.

@@ -19,6 +19,7 @@ public sealed class ForwardingTests
             leader.Status.Self,
             [Put("a"), Put("b"), Put("a")],
             TimeSpan.FromSeconds(10),
+            authorizedAt: long.MaxValue,
             Cancellation
         );
 
@@ -54,8 +55,49 @@ public sealed class ForwardingTests
         await cluster.LeaderAsync(Cancellation);
         Assert.Null(
             await cluster["n2"]
-                .ProposeToAsync(cluster["n1"].Status.Self, [Put("a")], TimeSpan.FromSeconds(10), Cancellation)
+                .ProposeToAsync(
+                    cluster["n1"].Status.Self,
+                    [Put("a")],
+                    TimeSpan.FromSeconds(10),
+                    authorizedAt: long.MaxValue,
+                    Cancellation
+                )
         );
+    }
+
+    [Fact]
+    public async Task Leader_declines_a_write_authorized_before_a_token_changed() =>
+        Assert.Equal((false, true), await ForwardAroundTokenChangeAsync(restarts: false));
+
+    [Fact, Long]
+    public async Task Restarted_leader_still_declines_a_write_with_a_stale_token() =>
+        Assert.Equal((false, true), await ForwardAroundTokenChangeAsync(restarts: true));
+
+    /// <summary>Whether the leader accepts writes that were authorized before and after a token's change.</summary>
+    internal static async Task<(bool Before, bool After)> ForwardAroundTokenChangeAsync(bool restarts)
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        await cluster.JoinAsync("n2", Promotion.Never, Cancellation);
+        var put = new Operation.Put(SystemTables.Tokens, "t"u8.ToArray(), "{}"u8.ToArray(), SystemTables.ContentType);
+        var changed = Assert.IsType<Proposal.Done>(
+            await cluster["n1"]
+                .ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(put)), Durability.Quorum, Cancellation)
+        );
+        if (restarts)
+        {
+            await cluster.StopAsync("n1");
+            await cluster.StartAsync("n1");
+        }
+
+        var leader = await cluster.LeaderAsync(Cancellation);
+        await leader.ProposeAsync(Put("a"), Durability.Quorum, Cancellation);
+        var link = cluster["n2"].Core.Peers.Find("n1")!.Link!;
+        var wait = TimeSpan.FromMinutes(1);
+        var responses = await link.ProposeAsync(
+            [new([Put("b")], wait, changed.Index - 1), new([Put("c")], wait, changed.Index)],
+            Cancellation
+        );
+        return (responses[0] is not null, responses[1] is [Proposal.Done]);
     }
 
     private static async Task<(ConsensusNode Leader, ConsensusNode Follower)> RolesAsync(TestCluster cluster)

@@ -285,6 +285,8 @@ internal sealed class Claims(
     /// </summary>
     private async ValueTask RemoveClaimAsync(EtcdCall call, Claim? claim, long implicitLease)
     {
+        // The claim of a caller whose token was revoked meanwhile must go too, or it would block the others.
+        call.AuthorizedAt = AccessMark.Final;
         if (claim is not null)
         {
             var delete = IfHeld(

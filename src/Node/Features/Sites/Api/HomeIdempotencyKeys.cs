@@ -196,6 +196,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
                 leader,
                 [marker],
                 deadline.RemainingForLeader,
+                authorizedAt: long.MaxValue,
                 deadline.Token
             );
             return (results?[0] as Proposal.Done)?.Outcome;

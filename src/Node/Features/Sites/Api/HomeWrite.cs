@@ -101,6 +101,13 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
+        // The home sees only this site's token, so it can't notice that the caller's was revoked.
+        if (_route.RemoteHome is not null && await Reauthorization.CheckAsync(request, deadline) is { } revoked)
+        {
+            await request.RejectAsync(revoked);
+            return;
+        }
+
         // A marker is stored here before a write with an idempotency key goes to another site. So finding one
         // (markerRevision is not null) means that this is a retry.
         var (markerRevision, rejection) = keys is null

@@ -107,11 +107,14 @@ internal sealed partial class TestConsensus(
         Member leader,
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         TimeSpan wait,
+        long authorizedAt,
         CancellationToken cancellation
     ) =>
-        ForwardsProposals
+        ForwardsProposals && authorizedAt >= Peers[0].AccessIndex
             ? [await Peers[0].ProposeAsync(transactions.Single(), Durability.Quorum, cancellation)]
             : null;
+
+    private long AccessIndex => store.AccessIndex;
 
     private ConsensusStatus Seen =>
         new(

@@ -111,8 +111,10 @@ internal sealed class ScriptedPeer : IPeerLink
         return ValueTask.CompletedTask;
     }
 
+    public Exception? ConfirmFailure { get; set; }
+
     public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) =>
-        ValueTask.FromResult<ReadIndexReply?>(null);
+        ConfirmFailure is null ? default : ValueTask.FromException<ReadIndexReply?>(ConfirmFailure);
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(
         ReadOnlyMemory<byte> frame,

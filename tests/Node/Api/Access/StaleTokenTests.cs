@@ -1,0 +1,73 @@
+namespace RaftCluster.Tests.Node.Api.Access;
+
+/// <summary>The follower has not applied a token's change, which the leader has acknowledged.</summary>
+public sealed class StaleTokenTests : LimitedPair
+{
+    private static readonly string[] _writes =
+    [
+        "PUT /v1/kv/a 1",
+        "DELETE /v1/kv/a",
+        "POST /v1/batch {'items':[{'op':'put','key':'a','value':'1'}]}",
+        "POST /v1/txn {'then':[{'op':'put','key':'a','value':'1'}]}",
+        "POST /v1/leases {'ttl':'1h'}",
+        "PUT /v1/locks/job?owner=me&ttl=1h",
+        "POST /v3/kv/put {'key':'YQ=='}",
+        "POST /v3/kv/txn {'success':[{'request_put':{'key':'YQ=='}}]}",
+        "POST /v3/kv/deleterange {'key':'YQ=='}",
+        "POST /v3/lease/grant {'TTL':600}",
+    ];
+
+    [Theory]
+    [InlineData(401)]
+    [InlineData(403)]
+    public async Task Token_that_lost_its_rights_writes_nothing_through_a_follower(int status)
+    {
+        var token = await MissChangeAsync(revokes: status == 401);
+        var revision = Leader.Node.Store.Applied.Revision;
+
+        foreach (var write in _writes.Append("POST /v3/lock/lock {'name':'YQ=='}"))
+        {
+            Assert.Equal((write, status), (write, (await Follower.SendAsync(write, token)).Status));
+        }
+
+        Assert.Equal(revision, Leader.Node.Store.Applied.Revision);
+    }
+
+    [Fact]
+    public async Task Change_of_another_token_fails_no_write()
+    {
+        var other = await Leader.MakeTokenAsync("other", "{'role':'write'}");
+        await MissChangeAsync(revokes: true);
+
+        foreach (var write in _writes)
+        {
+            await Follower.DoAsync(write, other);
+        }
+    }
+
+    [Theory]
+    [InlineData(0, true, 401)]
+    [InlineData(2, false, 503)]
+    [InlineData(6, true, 401)]
+    public async Task New_leader_applies_its_log_before_it_trusts_a_token(int write, bool revokes, int status)
+    {
+        var token = await MissChangeAsync(revokes);
+        var next = Follower.Node.Consensus;
+        next.Lead();
+        next.BeforeReadIndex = next.Reconnect;
+
+        Assert.Equal(status, (await Follower.SendAsync(_writes[write], token)).Status);
+        Assert.Equal(404, (await Follower.SendAsync("GET /v1/kv/a")).Status);
+    }
+
+    private async Task<string> MissChangeAsync(bool revokes)
+    {
+        var token = await Leader.MakeTokenAsync("web", "{'role':'write'}");
+        var hash = (await Leader.DoAsync("GET /v1/tables/$tokens/rows/web")).Json.GetProperty("sha256");
+        Follower.Node.Consensus.ForwardsProposals = Follower.Node.Consensus.IsCutOff = true;
+        await Leader.DoAsync(
+            revokes ? "DELETE /v1/tokens/web" : $"PUT /v1/tokens/web {{'role':'read','sha256':'{hash}'}}"
+        );
+        return token;
+    }
+}

@@ -1,0 +1,29 @@
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Tests.Node.Platform.Configuration;
+
+public sealed class ClusterSettingsTests
+{
+    [Theory]
+    [InlineData("--failover manual", "failover manual", true)]
+    [InlineData("--max-value 2048", "max-value 2KiB", true)]
+    [InlineData("--strict-homes", "strict-homes on", true)]
+    [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]
+    [InlineData("--snapshot-rate 1MiB", "snapshot-rate 1MiB", false)]
+    [InlineData("--idempotency-keep 1440m --priority 7 --log-level debug", "", false)]
+    public void Only_a_difference_that_matters_changes_the_hash(string flags, string differs, bool matters)
+    {
+        var (usual, other) = (Read("--node n1 --data a"), Read($"--node n2 --data b {flags}"));
+
+        var changed = ClusterSettings.Of(other).Except(ClusterSettings.Of(usual)).ToList();
+
+        Assert.Equal(differs, string.Join(';', changed.Select(each => $"{each.Name} {each.Value}")));
+        Assert.Equal(matters, changed.Exists(each => each.MustMatch));
+        Assert.Equal(matters, ClusterSettings.HashOf(usual) != ClusterSettings.HashOf(other));
+    }
+
+    private static NodeOptions Read(string line) =>
+        Assert
+            .IsType<OptionsResult.Valid>(OptionReader.Read(line.Split(' '), new Dictionary<string, string>()))
+            .Options;
+}
