@@ -119,8 +119,11 @@ internal sealed record Failure(
     /// <summary>
     /// The advice for an expired CA. It does not suggest <c>cert rotate</c>, which can't reach the nodes then.
     /// </summary>
-    internal static string ExpiredAuthorityHint =>
+    internal const string ExpiredAuthorityHint =
         "The nodes need a new CA and new certificates: see 'After the CA has expired' in docs/operate/security.md.";
+
+    internal const string ExpiredCertificateHint =
+        "Renew the certificate that has expired. The node loads the new files within seconds.";
 
     /// <summary>
     /// Returns advice for a port that responds with the wrong protocol or certificate; null for any other failure.
@@ -150,7 +153,7 @@ internal sealed record Failure(
                     when message.Contains("has expired", StringComparison.Ordinal):
                     return message.Contains("is of a CA", StringComparison.Ordinal)
                         ? ExpiredAuthorityHint
-                        : "Renew the certificate that has expired. The node loads the new files within seconds.";
+                        : ExpiredCertificateHint;
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("is not valid before", StringComparison.Ordinal):
                     return "Check the clocks of this machine and of the one that issued the certificate.";

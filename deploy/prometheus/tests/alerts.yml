@@ -161,6 +161,246 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterQuorumAtRisk
         exp_alerts: []
+  - name: RaftClusterLinkDown fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_peer_link_up{job="raftcluster",instance="n1:8001",peer="n2"}'
+        values: '0x60'
+      - series: 'raftcluster_node_info{job="raftcluster",instance="n2:8001",node="n2"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterLinkDown
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+              peer: 'n2'
+            exp_annotations:
+              summary: 'n1:8001 cannot connect to n2, although both run'
+              runbook: docs/runbooks/RaftClusterLinkDown.md
+  - name: RaftClusterLinkDown stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_peer_link_up{job="raftcluster",instance="n1:8001",peer="n2"}'
+        values: '0x60'
+      - series: 'raftcluster_peer_link_up{job="raftcluster",instance="n1:8001",peer="n3"}'
+        values: '1x60'
+      - series: 'raftcluster_node_info{job="raftcluster",instance="n3:8001",node="n3"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterLinkDown
+        exp_alerts: []
+  - name: RaftClusterLeaderUnreachable fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_health_check{job="raftcluster",instance="n1:8001",check="leader"}'
+        values: '0x60'
+      - series: 'raftcluster_has_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterLeaderUnreachable
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'n1:8001 knows the leader, but cannot connect to it'
+              runbook: docs/runbooks/RaftClusterLeaderUnreachable.md
+  - name: RaftClusterLeaderUnreachable stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_health_check{job="raftcluster",instance="n1:8001",check="leader"}'
+        values: '0x60'
+      - series: 'raftcluster_has_leader{job="raftcluster",instance="n1:8001"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterLeaderUnreachable
+        exp_alerts: []
+  - name: RaftClusterTwoLeaders fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n2:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterTwoLeaders
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'more than one node of raftcluster leads: clients write to separate clusters'
+              runbook: docs/runbooks/RaftClusterTwoLeaders.md
+  - name: RaftClusterTwoLeaders stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x30 0x30'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n2:8001"}'
+        values: '0x29 1x30'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterTwoLeaders
+        exp_alerts: []
+  - name: RaftClusterIdChanged fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_incarnation_info{job="raftcluster",instance="n1:8001",incarnation="a"}'
+        values: '1x10'
+      - series: 'raftcluster_incarnation_info{job="raftcluster",instance="n1:8001",incarnation="b"}'
+        values: '_x20 1x40'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterIdChanged
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'raftcluster was restored, recovered or started without its data'
+              runbook: docs/runbooks/RaftClusterIdChanged.md
+  - name: RaftClusterIdChanged fires before the first write
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_incarnation_info{job="raftcluster",instance="n1:8001",incarnation="a"}'
+        values: '1x10'
+      - series: 'raftcluster_revision{job="raftcluster",instance="n1:8001"}'
+        values: '9x10 0x50'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterIdChanged
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'raftcluster was restored, recovered or started without its data'
+              runbook: docs/runbooks/RaftClusterIdChanged.md
+  - name: RaftClusterIdChanged stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_incarnation_info{job="raftcluster",instance="n1:8001",incarnation="a"}'
+        values: '_x10 1x50'
+      - series: 'raftcluster_incarnation_info{job="raftcluster",instance="n2:8001",incarnation="a"}'
+        values: '_x10 1x5'
+      - series: 'raftcluster_revision{job="raftcluster",instance="n1:8001"}'
+        values: '0x9 9x50'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+      - series: 'raftcluster_revision{job="raftcluster",instance="n2:8001"}'
+        values: '0x60'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n2:8001"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterIdChanged
+        exp_alerts: []
+  - name: RaftClusterNodeWithoutAuthentication fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_authentication_level{job="raftcluster",instance="n1:8001"}'
+        values: '0x60'
+      - series: 'raftcluster_authentication_level{job="raftcluster",instance="n2:8001"}'
+        values: '2x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterNodeWithoutAuthentication
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'n1:8001 admits clients that the other nodes reject'
+              runbook: docs/runbooks/RaftClusterNodeWithoutAuthentication.md
+  - name: RaftClusterNodeWithoutAuthentication stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_authentication_level{job="raftcluster",instance="n1:8001"}'
+        values: '0x60'
+      - series: 'raftcluster_authentication_level{job="raftcluster",instance="n2:8001"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterNodeWithoutAuthentication
+        exp_alerts: []
+  - name: RaftClusterOptionsDiffer fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_options_hash{job="raftcluster",instance="n1:8001"}'
+        values: '5x60'
+      - series: 'raftcluster_options_hash{job="raftcluster",instance="n2:8001"}'
+        values: '6x60'
+      - series: 'raftcluster_is_voter{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+      - series: 'raftcluster_is_voter{job="raftcluster",instance="n2:8001"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterOptionsDiffer
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'the voters of raftcluster differ in an option that must be equal'
+              runbook: docs/runbooks/RaftClusterOptionsDiffer.md
+  - name: RaftClusterOptionsDiffer stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_options_hash{job="raftcluster",instance="n1:8001"}'
+        values: '5x60'
+      - series: 'raftcluster_options_hash{job="raftcluster",instance="n2:8001"}'
+        values: '6x60'
+      - series: 'raftcluster_is_voter{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+      - series: 'raftcluster_is_voter{job="raftcluster",instance="n2:8001"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterOptionsDiffer
+        exp_alerts: []
+  - name: RaftClusterCertificateExpired fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_certificate_expiry_timestamp_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '600x10'
+      - series: 'up{job="raftcluster",instance="n1:8001"}'
+        values: '1x10 0x50'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterCertificateExpired
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'the certificate of n1:8001 has expired'
+              runbook: docs/runbooks/RaftClusterCertificateExpired.md
+  - name: RaftClusterCertificateExpired stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_certificate_expiry_timestamp_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '600x10 7776000x50'
+      - series: 'up{job="raftcluster",instance="n1:8001"}'
+        values: '1x60'
+      - series: 'raftcluster_certificate_expiry_timestamp_seconds{job="raftcluster",instance="n2:8001"}'
+        values: '600x5'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterCertificateExpired
+        exp_alerts: []
   - name: RaftClusterFollowerLagging fires
     interval: 1m
     input_series:

@@ -189,7 +189,8 @@ internal static class MemberCommand
         {
             Description = "Removes the member even if it does not respond. Rows that only it has are lost.",
         };
-        var command = new Command("remove", "Removes a member; its node stops itself.") { id, dead };
+        var ifExists = new Option<bool>("--if-exists") { Description = "Succeeds if there is no such member." };
+        var command = new Command("remove", "Removes a member; its node stops itself.") { id, dead, ifExists };
         command.SetAction(
             Change(
                 terminal,
@@ -198,6 +199,7 @@ internal static class MemberCommand
                     new MemberRemoval(context, client, context.Parsed.GetRequiredValue(id))
                     {
                         IsDead = context.Parsed.GetValue(dead),
+                        MayBeAbsent = context.Parsed.GetValue(ifExists),
                     }.RunAsync()
             )
         );
@@ -217,6 +219,7 @@ internal static class MemberCommand
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromMinutes(10),
         };
+        var ifExists = new Option<bool>("--if-exists") { Description = "Succeeds if the replacement is complete." };
         var command = new Command(
             "replace",
             "Adds a member, waits until it has a vote, and removes another one. "
@@ -228,6 +231,7 @@ internal static class MemberCommand
             url,
             peer,
             within,
+            ifExists,
         };
         command.SetAction(
             Change(
@@ -239,7 +243,14 @@ internal static class MemberCommand
                     var cancellation = context.Cancellation;
                     var oldMember = parsed.GetRequiredValue(old);
                     var replacement = parsed.GetRequiredValue(id);
-                    var members = (await client.Members.ListAsync(cancellation)).Members;
+                    var listed = await client.Members.ListAsync(cancellation);
+                    var members = listed.Members;
+                    var newVotes = members.Any(member => member.Id == replacement && member.Role == "voter");
+                    if (parsed.GetValue(ifExists) && newVotes && members.All(member => member.Id != oldMember))
+                    {
+                        return listed;
+                    }
+
                     if (ValidateReplacement(members, oldMember, replacement) is { } why)
                     {
                         throw new ArgumentException(why);

@@ -1,5 +1,4 @@
 using System.Globalization;
-using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
@@ -11,13 +10,39 @@ internal static class ClusterChecks
             .. ProgressChecks.Of(nodes),
             .. Quorum(nodes),
             .. Leader(nodes),
-            .. TwoHistories(nodes) is { } two ? [two] : Replicas(nodes),
+            .. Links(nodes),
+            .. (TwoLeaders(nodes) ?? TwoHistories(nodes)) is { } two ? [two] : Replicas(nodes),
             .. Clocks(nodes),
             .. Versions(nodes),
-            .. Settings([.. nodes.Where(node => !node.View.IsReplica)]),
+            .. SettingChecks.Of(nodes),
             .. Trust(nodes),
             .. BackupChecks.OfCluster(nodes),
         ];
+
+    /// <summary>Shows the cluster's incarnation, and compares it with the one that the operator expects.</summary>
+    internal static IEnumerable<Finding> Incarnation(IReadOnlyList<ExaminedNode> nodes, string? expected)
+    {
+        const string check = "incarnation";
+        var leader = ExaminedNode.LeaderOf(nodes);
+        var found = leader?.Report?.Incarnation;
+        if (found is null && (expected is null || leader?.View.Status!.Revision != 0))
+        {
+            return expected is null ? [] : [new(Severity.Note, check, Node: null, "no leader reports it")];
+        }
+
+        return
+        [
+            expected is null || expected.Equals(found, StringComparison.OrdinalIgnoreCase)
+                ? new(Severity.Good, check, Node: null, found!)
+                : new(
+                    Severity.Critical,
+                    check,
+                    Node: null,
+                    $"the cluster is {found ?? "empty"}, but {expected} is expected",
+                    "It was restored, recovered or started without its data. See docs/runbooks/RaftClusterIdChanged.md."
+                ),
+        ];
+    }
 
     /// <summary>Reports each node that belongs to another cluster, rejects the token or does not respond.</summary>
     private static IEnumerable<Finding> NodesWithoutStatus(IReadOnlyList<ExaminedNode> nodes)
@@ -54,7 +79,12 @@ internal static class ClusterChecks
                 : "Check whether its process runs and what its log says; start it again on its data, and it "
                     + "catches up.";
             yield return new Finding(
-                node.View is { IsReplica: true, Mismatch: null } ? Severity.Note : Severity.Warning,
+                node.View switch
+                {
+                    { Mismatch: Failure.ExpiredAuthorityHint or Failure.ExpiredCertificateHint } => Severity.Critical,
+                    { IsReplica: true, Mismatch: null } => Severity.Note,
+                    _ => Severity.Warning,
+                },
                 "reachable",
                 node.Name,
                 $"no response from {node.View.Url.GetLeftPart(UriPartial.Authority)}: {node.View.Failure}",
@@ -200,6 +230,52 @@ internal static class ClusterChecks
                 "When that stays so, it can't be reached by the leader: see its peer address and what is in between."
             );
         }
+    }
+
+    /// <summary>Reports broken links. A node that is down has its own finding, unless its name is the cause.</summary>
+    private static IEnumerable<Finding> Links(IReadOnlyList<ExaminedNode> nodes) =>
+        from node in nodes
+        from peer in node.Report?.Peers ?? []
+        where
+            node.BrokenLinks(nodes).Contains(peer)
+            || peer.LinkFailure?.EndsWith("does not resolve", StringComparison.Ordinal) == true
+        select new Finding(
+            node.ElectsWith(peer.Id) ? Severity.Warning : Severity.Note,
+            "link",
+            node.Name,
+            $"can't connect to {peer.Id}: {peer.LinkFailure}",
+            $"An election may need this link. Check DNS on {node.Name}, and the firewall of {peer.Id}'s peer port."
+        );
+
+    /// <summary>
+    /// Detects leaders of two clusters with the same id. A deposed leader that does not know it yet has the same
+    /// incarnation as its successor, and lists it as a member.
+    /// </summary>
+    private static Finding? TwoLeaders(IReadOnlyList<ExaminedNode> nodes)
+    {
+        var leaders = nodes
+            .Where(node => node.View.Status?.Role == "leader")
+            .OrderBy(node => node.Report?.FirstWriteAt ?? node.Report?.LastWriteAt ?? DateTimeOffset.MaxValue)
+            .ThenByDescending(node => node.View.Status!.Members.Count)
+            .ToList();
+        if (leaders is not [var older, .., var newer])
+        {
+            return null;
+        }
+
+        var areApart =
+            leaders.Select(node => node.Report?.Incarnation).OfType<string>().Distinct().Count() > 1
+            || newer.View.Status!.Members.All(member => member.Id != older.Name);
+        return areApart
+            ? new Finding(
+                Severity.Critical,
+                "leader",
+                Node: null,
+                $"{older.Name} and {newer.Name} both lead: {newer.Name} has started a second cluster",
+                $"Leave {older.Name} and its followers running. Save what clients wrote to {newer.Name}, and restart "
+                    + "it with an empty data directory and --join. See docs/runbooks/RaftClusterTwoLeaders.md."
+            )
+            : null;
     }
 
     /// <summary>
@@ -355,37 +431,6 @@ internal static class ClusterChecks
         else if (versions.Count == 1)
         {
             yield return new Finding(Severity.Good, check, Node: null, $"all run {versions[0].Key}");
-        }
-    }
-
-    /// <summary>
-    /// Checks the settings that must be equal on all nodes, because otherwise behaviour changes with the leader.
-    /// </summary>
-    private static IEnumerable<Finding> Settings(IReadOnlyList<ExaminedNode> nodes)
-    {
-        (string Name, Func<NodeReport, string> Of)[] settings =
-        [
-            ("--election-timeout", report => Ms(report.ElectionTimeoutMs)),
-            ("--heartbeat-interval", report => Ms(report.HeartbeatIntervalMs)),
-            ("--keep-history", report => report.KeepHistoryMs is { } age ? Ms(age) : "forever"),
-            ("--keep-revisions", report => report.KeepRevisions?.ToString(CultureInfo.InvariantCulture) ?? "all"),
-        ];
-        foreach (var (name, of) in settings)
-        {
-            var values = nodes.Where(node => node.Report is not null).GroupBy(node => of(node.Report!)).ToList();
-            if (values.Count > 1)
-            {
-                var groups = values.Select(group =>
-                    $"{group.Key} at {string.Join(", ", group.Select(node => node.Name))}"
-                );
-                yield return new Finding(
-                    Severity.Warning,
-                    "settings",
-                    Node: null,
-                    $"{name} differs: {string.Join("; ", groups)}",
-                    "Start all nodes with the same value: only the leader's counts."
-                );
-            }
         }
     }
 

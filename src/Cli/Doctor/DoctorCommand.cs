@@ -11,6 +11,11 @@ internal static class DoctorCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var all = new Option<bool>("--all") { Description = "Also shows the checks that passed. --json always does." };
+        var incarnation = new Option<string?>("--incarnation")
+        {
+            Description = "The incarnation that --all has shown before. Any other one is critical.",
+            HelpName = "id",
+        };
         var command = new Command(
             "doctor",
             "Checks every node, and says what is wrong and what to do. Exit code: 0 all is well, "
@@ -18,6 +23,7 @@ internal static class DoctorCommand
         )
         {
             all,
+            incarnation,
         };
         command.SetAction(
             CommandContext.ClientAction(
@@ -25,7 +31,11 @@ internal static class DoctorCommand
                 globals,
                 async (context, client) =>
                 {
-                    var (nodes, examination) = await ExamineAsync(context, client);
+                    var (nodes, examination) = await ExamineAsync(
+                        context,
+                        client,
+                        context.Parsed.GetValue(incarnation)
+                    );
                     if (context.Json)
                     {
                         await context.Terminal.Out.WriteLineAsync(
@@ -47,7 +57,8 @@ internal static class DoctorCommand
     /// <summary>Queries all nodes, and runs the checks.</summary>
     internal static async Task<(IReadOnlyList<ExaminedNode>, Examination)> ExamineAsync(
         CommandContext context,
-        RaftClusterClient client
+        RaftClusterClient client,
+        string? incarnation = null
     )
     {
         var timeLimit = context.QueryTimeout;
@@ -56,9 +67,17 @@ internal static class DoctorCommand
         // Query one at a time, because concurrent queries would slow each other down.
         foreach (var view in views)
         {
-            nodes.Add(
-                await ExaminedNode.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation)
-            );
+            nodes.Add(await QueryAsync(view));
+        }
+
+        // A link to a node that has just come back counts as broken until its next probe.
+        for (var tries = 0; tries < 4 && nodes.Exists(node => node.BrokenLinks(nodes).Any()); tries++)
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), context.Terminal.Time, context.Cancellation);
+            foreach (var (at, node) in nodes.Index().Where(each => each.Item.BrokenLinks(nodes).Any()).ToList())
+            {
+                nodes[at] = await QueryAsync(node.View);
+            }
         }
 
         // Only a leader knows the state of the links and the subscriptions.
@@ -68,14 +87,18 @@ internal static class DoctorCommand
         var subscriptions = views.Any(static view => view.Status?.Role == "leader")
             ? await SubscriptionChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
-        return (nodes, new Examination([.. Examine(nodes).Findings, .. sites, .. subscriptions]));
+        return (nodes, new Examination([.. Examine(nodes, incarnation).Findings, .. sites, .. subscriptions]));
+
+        Task<ExaminedNode> QueryAsync(NodeView view) =>
+            ExaminedNode.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation);
     }
 
-    internal static Examination Examine(IReadOnlyList<ExaminedNode> nodes)
+    internal static Examination Examine(IReadOnlyList<ExaminedNode> nodes, string? incarnation = null)
     {
         var report = StatusReport.Of([.. nodes.Select(node => node.View)]);
         return new Examination([
             .. ClusterChecks.Of(nodes),
+            .. ClusterChecks.Incarnation(nodes, incarnation),
             .. nodes.SelectMany(node => NodeChecks.Of(node, report.LagOf(node.View))),
         ]);
     }

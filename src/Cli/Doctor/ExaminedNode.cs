@@ -45,6 +45,16 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
             _ => (View.DiskFailure ?? SilenceTo(leader)) is { } why ? $"{Name} does not work: {why}" : null,
         };
 
+    /// <summary>The peers that it can't connect to, although they respond to this program.</summary>
+    internal IEnumerable<PeerInfo> BrokenLinks(IEnumerable<ExaminedNode> nodes) =>
+        (Report?.Peers ?? []).Where(peer =>
+            peer.LinkFailure is not null && nodes.Any(other => other.Name == peer.Id && other.View.Status is not null)
+        );
+
+    /// <summary>Whether both it and another member vote.</summary>
+    internal bool ElectsWith(string other) =>
+        View.Status?.Members.Count(member => member.Role == "voter" && (member.Id == Name || member.Id == other)) == 2;
+
     /// <summary>Probes a node's disk, fetches its report, and estimates its clock offset.</summary>
     internal static async Task<ExaminedNode> QueryAsync(
         RaftClusterClient client,

@@ -234,8 +234,8 @@ internal static class NodeChecks
                 Severity.Critical,
                 "leader",
                 node.Name,
-                $"serves no writes and no fresh reads: {why}",
-                "Every node must be able to connect to every other one: see the firewall of the leader's peer port."
+                $"is not ready: {why}",
+                "Every node must be able to connect to every other one: see the firewall of the leader's ports."
             );
         }
 

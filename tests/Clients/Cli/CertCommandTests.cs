@@ -15,6 +15,29 @@ public sealed class CertCommandTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    public async Task Repeated_command_fails_unless_it_has_if_missing()
+    {
+        foreach (
+            var what in (string[][])
+                [
+                    ["ca"],
+                    ["node", "n1"],
+                    ["client", "web"],
+                ]
+        )
+        {
+            string[] command = ["cert", .. what, "--folder", Certificates];
+            var file = Path.Combine(Certificates, $"{what[^1]}.key");
+            Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync([.. command, "--if-missing"]));
+            var key = File.ReadAllText(file);
+
+            Assert.Equal(ExitCodes.Local, await _prompt.RunAsync(command));
+            Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync([.. command, "--if-missing"]));
+            Assert.Equal(key, File.ReadAllText(file));
+        }
+    }
+
+    [Fact]
     public async Task Authority_without_a_key_identifier_signs()
     {
         var now = _prompt.Time.GetUtcNow();

@@ -107,6 +107,42 @@ public sealed class DoctorTests
         );
     }
 
+    [Theory]
+    [InlineData("link", 1, "can't connect to n2: timed out")]
+    [InlineData("no tokens", 2, "runs without --admin-token-file, unlike n1, n2")]
+    [InlineData("option", 1, "--some differs: 1 at n1, n2; 2 at n3")]
+    [InlineData("harmless", 0, "--some differs: 1 at n1, n2; 2 at n3")]
+    [InlineData("second cluster", 2, "n1 and n3 both lead: n3 has started a second cluster")]
+    [InlineData("deposed", 0, "n1 leads")]
+    [InlineData("recreated", 2, "the cluster is a, but b is expected")]
+    public void Difference_between_nodes_has_its_exit_code(string fault, int exitCode, string said)
+    {
+        var found = DoctorCommand.Examine(
+            [With("n1", ""), With("n2", ""), With("n3", fault)],
+            fault == "recreated" ? "b" : "a"
+        );
+
+        Assert.Equal(exitCode, found.ExitCode);
+        Assert.Contains(found.Findings, finding => finding.What.Contains(said, StringComparison.Ordinal));
+        Assert.DoesNotContain(found.Findings, finding => finding is { Check: "replicas", Severity: Severity.Critical });
+
+        ExaminedNode With(string id, string own)
+        {
+            var node = Patient(id, "");
+            var status = node.View.Status!;
+            var report = node.Report! with
+            {
+                Peers = own == "link" ? [new("n2", null) { LinkFailure = "timed out" }] : [],
+                AdminTokenCount = own == "no tokens" ? null : 1,
+                Settings = [new("some", own is "option" or "harmless" ? "2" : "1", MustMatch: fault == "option")],
+                Incarnation = own == "second cluster" ? "b" : "a",
+                FirstWriteAt = _now.AddDays(own == "second cluster" ? 0 : -1),
+            };
+            status = own is "second cluster" or "deposed" ? status with { Role = "leader", Term = 0 } : status;
+            return node with { Report = report, View = node.View with { Status = status } };
+        }
+    }
+
     [Fact]
     public void Round_trips_of_a_former_leader_are_not_judged()
     {

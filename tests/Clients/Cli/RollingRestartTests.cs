@@ -25,6 +25,14 @@ public sealed class RollingRestartTests : IAsyncLifetime
                 );
             }
 
+            _ = scripted.Node.Respond(
+                "GET",
+                "/v1/node",
+                _ =>
+                    scripted.State == "partitioned"
+                        ? (200, """{"node":"n3","peers":[{"id":"n1","linkFailure":"timed out"}]}""", [])
+                        : (404, "", [])
+            );
             _ = scripted.Node.Respond("GET", "/v1/members", _ => (200, Members(), []));
             _ = scripted.Node.Respond(
                 "GET",
@@ -108,6 +116,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     [InlineData("stalled", "n3 does not work: its disk is stalled")]
     [InlineData("hung while idle", "n3 does not work: the disk has not responded")]
     [InlineData("silent", "n3 does not work: n1, which leads, has had no contact with it for 12 s")]
+    [InlineData("partitioned", "n3 can't connect to n1: timed out")]
     [InlineData("behind", "n3 is 5000 entries behind")]
     [InlineData("rebuilding", "n3 is being rebuilt: its log was damaged")]
     [InlineData("drained", "n3 is drained, and could not lead: 'raftctl node undrain n3'")]

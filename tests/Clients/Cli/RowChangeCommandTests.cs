@@ -34,6 +34,16 @@ public sealed class RowChangeCommandTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     [Fact]
+    public async Task Addition_with_a_leader_sends_only_a_request_that_can_be_retried()
+    {
+        await RunAsync("table", "create", "plain");
+
+        Assert.Equal("2", await RunAsync("row", "add", "plain", "a", "n", "2"));
+
+        Assert.DoesNotContain("code=\"400\"", (await _node.GetAsync("/metrics")).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Sums_and_sets_are_changed_at_a_prompt()
     {
         Assert.Equal("5", await RunAsync("row", "add", "items", "a", "stock", "5"));

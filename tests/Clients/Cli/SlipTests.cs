@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.Cli;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Cli;
@@ -81,6 +82,34 @@ public sealed class SlipTests : IAsyncLifetime
 
         Assert.Contains("\\u001b[2J", output + error, StringComparison.Ordinal);
         Assert.DoesNotContain('\e', output + error);
+    }
+
+    [Fact]
+    public async Task Repeated_token_commands_warn_or_change_nothing()
+    {
+        const string create = "token create web --role read";
+        Assert.StartsWith("web.", (await RunAsync($"{create} --if-missing")).Output, StringComparison.Ordinal);
+        var revision = _node.Store.Applied.Revision;
+
+        var (code, output, _) = await RunAsync($"{create} --if-missing");
+
+        Assert.Equal((ExitCodes.Ok, "", revision), (code, output, _node.Store.Applied.Revision));
+        Assert.Contains("no longer works", (await RunAsync(create)).Error, StringComparison.Ordinal);
+        Assert.Equal(ExitCodes.Ok, (await RunAsync("token revoke web --if-exists")).Code);
+        Assert.Equal(ExitCodes.NotFound, (await RunAsync("token revoke web")).Code);
+        Assert.Equal(ExitCodes.Ok, (await RunAsync("token revoke web --if-exists")).Code);
+    }
+
+    [Theory]
+    [InlineData("member remove n9", true)]
+    [InlineData("member replace n9 n1 http://127.0.0.1:3 127.0.0.1:4", true)]
+    [InlineData("member replace n9 n8 http://127.0.0.1:3 127.0.0.1:4", false)]
+    public async Task Absent_member_is_an_error_without_if_exists(string line, bool isDone)
+    {
+        _node.Consensus.AnswerToChange = _ => new MembershipResponse.Rejected(MembershipRejection.NoSuchMember, "none");
+
+        Assert.NotEqual(ExitCodes.Ok, (await RunAsync(line)).Code);
+        Assert.Equal(isDone, (await RunAsync($"{line} --if-exists")).Code == ExitCodes.Ok);
     }
 
     [Fact]

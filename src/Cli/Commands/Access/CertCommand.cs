@@ -30,6 +30,7 @@ internal static class CertCommand
     {
         var folder = Folder();
         var days = Days(MaxDays);
+        var ifMissing = IfMissing();
         var command = new Command(
             "ca",
             "Makes a CA: ca.crt, which nodes and clients get, and ca.key, which stays with you."
@@ -37,6 +38,7 @@ internal static class CertCommand
         {
             folder,
             days,
+            ifMissing,
         };
         command.SetAction(
             CommandContext.Action(
@@ -44,11 +46,13 @@ internal static class CertCommand
                 globals,
                 async context =>
                 {
-                    var made = CertificateFiles.MakeAuthority(
-                        context.Parsed.GetRequiredValue(folder),
-                        TimeSpan.FromDays(context.Parsed.GetValue(days)),
-                        terminal.Time.GetUtcNow()
-                    );
+                    var made =
+                        Kept(context.Parsed, ifMissing, folder, CertificateFiles.Authority)
+                        ?? CertificateFiles.MakeAuthority(
+                            context.Parsed.GetRequiredValue(folder),
+                            TimeSpan.FromDays(context.Parsed.GetValue(days)),
+                            terminal.Time.GetUtcNow()
+                        );
                     await terminal.Out.WriteLineAsync(string.Join('\n', made));
                     return ExitCodes.Ok;
                 }
@@ -69,12 +73,14 @@ internal static class CertCommand
         };
         var folder = Folder();
         var days = Days(UsualDays);
+        var ifMissing = IfMissing();
         var command = new Command("node", "Makes a node's certificate and its key, signed by the CA of the folder.")
         {
             node,
             addresses,
             folder,
             days,
+            ifMissing,
         };
         command.SetAction(
             CommandContext.Action(
@@ -82,13 +88,15 @@ internal static class CertCommand
                 globals,
                 async context =>
                 {
-                    var made = CertificateFiles.MakeNode(
-                        context.Parsed.GetRequiredValue(folder),
-                        context.Parsed.GetRequiredValue(node),
-                        context.Parsed.GetValue(addresses) ?? [],
-                        TimeSpan.FromDays(context.Parsed.GetValue(days)),
-                        terminal.Time.GetUtcNow()
-                    );
+                    var made =
+                        Kept(context.Parsed, ifMissing, folder, context.Parsed.GetRequiredValue(node))
+                        ?? CertificateFiles.MakeNode(
+                            context.Parsed.GetRequiredValue(folder),
+                            context.Parsed.GetRequiredValue(node),
+                            context.Parsed.GetValue(addresses) ?? [],
+                            TimeSpan.FromDays(context.Parsed.GetValue(days)),
+                            terminal.Time.GetUtcNow()
+                        );
                     await terminal.Out.WriteLineAsync(string.Join('\n', made));
                     return ExitCodes.Ok;
                 }
@@ -102,6 +110,7 @@ internal static class CertCommand
         var name = new Argument<string>("name") { Description = "The name of the client's token." };
         var folder = Folder();
         var days = Days(UsualDays);
+        var ifMissing = IfMissing();
         var command = new Command(
             "client",
             "Makes a client's certificate and its key, signed by the CA of the folder. "
@@ -111,6 +120,7 @@ internal static class CertCommand
             name,
             folder,
             days,
+            ifMissing,
         };
         command.SetAction(
             CommandContext.Action(
@@ -118,18 +128,30 @@ internal static class CertCommand
                 globals,
                 async context =>
                 {
-                    var made = CertificateFiles.MakeClient(
-                        context.Parsed.GetRequiredValue(folder),
-                        context.Parsed.GetRequiredValue(name),
-                        TimeSpan.FromDays(context.Parsed.GetValue(days)),
-                        terminal.Time.GetUtcNow()
-                    );
+                    var made =
+                        Kept(context.Parsed, ifMissing, folder, context.Parsed.GetRequiredValue(name))
+                        ?? CertificateFiles.MakeClient(
+                            context.Parsed.GetRequiredValue(folder),
+                            context.Parsed.GetRequiredValue(name),
+                            TimeSpan.FromDays(context.Parsed.GetValue(days)),
+                            terminal.Time.GetUtcNow()
+                        );
                     await terminal.Out.WriteLineAsync(string.Join('\n', made));
                     return ExitCodes.Ok;
                 }
             )
         );
         return command;
+    }
+
+    private static Option<bool> IfMissing() =>
+        new("--if-missing") { Description = "Keeps the certificate and its key as they are, if both exist." };
+
+    private static string[]? Kept(ParseResult parsed, Option<bool> ifMissing, Option<string> folder, string name)
+    {
+        var path = Path.Combine(parsed.GetRequiredValue(folder), name);
+        string[] files = [$"{path}.crt", $"{path}.key"];
+        return parsed.GetValue(ifMissing) && Array.TrueForAll(files, File.Exists) ? files : null;
     }
 
     private static Option<string> Folder() =>

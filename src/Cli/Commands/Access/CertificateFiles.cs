@@ -10,7 +10,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class CertificateFiles
 {
-    private const string Authority = "ca";
+    internal const string Authority = "ca";
 
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid _clientAuthentication = new("1.3.6.1.5.5.7.3.2");

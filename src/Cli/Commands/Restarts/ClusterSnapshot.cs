@@ -89,7 +89,16 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
             return $"it would not come back with its TLS files: {problem}";
         }
 
-        return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
+        // The links of the node itself don't matter while it is stopped, and its restart may be what repairs them.
+        var remaining = Members.Where(member => member.IsVoter && member.Id != id).Select(member => member.Node);
+        var brokenLinks =
+            from node in remaining
+            from peer in node.BrokenLinks(remaining)
+            select $"{node.Name} can't connect to {peer.Id}: {peer.LinkFailure}";
+        return Members
+            .Select(member => member.Trouble)
+            .Concat(brokenLinks)
+            .FirstOrDefault(trouble => trouble is not null);
     }
 
     private static async Task<ExaminedNode> InspectAsync(

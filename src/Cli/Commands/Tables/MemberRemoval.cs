@@ -24,12 +24,19 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     /// <summary>Whether to remove the member even if it does not respond.</summary>
     internal bool IsDead { get; init; }
 
+    /// <summary>Whether it succeeds if there is no such member.</summary>
+    internal bool MayBeAbsent { get; init; }
+
     /// <summary>Retries the removal while the moves make progress, unless the user specified a timeout.</summary>
     internal async Task<MembershipInfo> RunAsync()
     {
         try
         {
             return await new ProgressLine(context.Terminal).WhileAsync(RemoveAsync(), Describe);
+        }
+        catch (RaftClusterException failed) when (MayBeAbsent && failed.Code == "no-such-member")
+        {
+            return await client.Members.ListAsync(context.Cancellation);
         }
         catch (RaftClusterException failed)
             when (failed is OutcomeUnknownException or ClusterUnavailableException

@@ -43,6 +43,62 @@ groups:
         annotations:
           summary: 'one more voter lost, and {{ $labels.job }} can write nothing'
           runbook: docs/runbooks/RaftClusterQuorumAtRisk.md
+      - alert: RaftClusterLinkDown
+        expr: 'raftcluster_peer_link_up == 0 and on (job, peer) label_replace(raftcluster_node_info, "peer", "$1", "node", "(.*)")'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot connect to {{ $labels.peer }}, although both run'
+          runbook: docs/runbooks/RaftClusterLinkDown.md
+      - alert: RaftClusterLeaderUnreachable
+        expr: 'min without (check) (raftcluster_health_check{check="leader"}) == 0 and on (job, instance) raftcluster_has_leader == 1'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} knows the leader, but cannot connect to it'
+          runbook: docs/runbooks/RaftClusterLeaderUnreachable.md
+      - alert: RaftClusterTwoLeaders
+        expr: 'count by (job) (raftcluster_is_leader == 1) > 1'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'more than one node of {{ $labels.job }} leads: clients write to separate clusters'
+          runbook: docs/runbooks/RaftClusterTwoLeaders.md
+      - alert: RaftClusterIdChanged
+        expr: 'count by (job) (count by (job, incarnation) (last_over_time(raftcluster_incarnation_info[6h]))) > 1 or count by (job) (last_over_time(raftcluster_incarnation_info[6h])) and on (job) (raftcluster_revision == 0 and on (job, instance) raftcluster_is_leader == 1)'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.job }} was restored, recovered or started without its data'
+          runbook: docs/runbooks/RaftClusterIdChanged.md
+      - alert: RaftClusterNodeWithoutAuthentication
+        expr: 'raftcluster_authentication_level < on (job) group_left () max by (job) (raftcluster_authentication_level)'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} admits clients that the other nodes reject'
+          runbook: docs/runbooks/RaftClusterNodeWithoutAuthentication.md
+      - alert: RaftClusterOptionsDiffer
+        expr: 'count by (job) (count_values by (job) ("hash", raftcluster_options_hash and on (job, instance) raftcluster_is_voter == 1)) > 1'
+        for: 20m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the voters of {{ $labels.job }} differ in an option that must be equal'
+          runbook: docs/runbooks/RaftClusterOptionsDiffer.md
+      - alert: RaftClusterCertificateExpired
+        expr: 'last_over_time(raftcluster_certificate_expiry_timestamp_seconds[7d]) < time() and on (job, instance) up'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the certificate of {{ $labels.instance }} has expired'
+          runbook: docs/runbooks/RaftClusterCertificateExpired.md
       - alert: RaftClusterFollowerLagging
         expr: 'max by (job, peer) (raftcluster_follower_lag_seconds) > 10'
         for: 1m
