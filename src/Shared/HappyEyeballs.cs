@@ -33,7 +33,7 @@ internal static class HappyEyeballs
         return await ConnectAsync(addresses, port, TimeProvider.System, token).ConfigureAwait(false);
     }
 
-    /// <exception cref="SocketException">No address accepted the connection.</exception>
+    /// <exception cref="SocketException">No address accepted. The error is "refused" only if all refused.</exception>
     public static async Task<NetworkStream> ConnectAsync(
         IPAddress[] addresses,
         int port,
@@ -43,6 +43,7 @@ internal static class HappyEyeballs
     {
         var waiting = Order(addresses, port);
         var attempts = new List<Task<NetworkStream>>();
+        Task<NetworkStream>? failed = null;
         using var race = CancellationTokenSource.CreateLinkedTokenSource(token);
         try
         {
@@ -67,9 +68,26 @@ internal static class HappyEyeballs
                 }
 
                 attempts.Remove(ended);
-                if (ended.Exception is null || attempts.Count + waiting.Count == 0)
+                if (ended.Exception is null)
                 {
                     return await ended.ConfigureAwait(false);
+                }
+
+                // Callers take a refusal as proof that the process has exited, so any other error outranks it.
+                if (
+                    failed
+                    is null
+                        or {
+                            Exception.InnerException: SocketException { SocketErrorCode: SocketError.ConnectionRefused }
+                        }
+                )
+                {
+                    failed = ended;
+                }
+
+                if (attempts.Count + waiting.Count == 0)
+                {
+                    return await failed.ConfigureAwait(false);
                 }
             }
         }

@@ -129,7 +129,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// </summary>
     internal const int NewestStateVersion = 9;
 
-    /// <summary>The newest state version that a cluster can reach while a member is down.</summary>
+    /// <summary>The newest state version that a cluster can reach while a voter is down.</summary>
     internal const int LastRaisedWithoutAll = 8;
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
@@ -195,8 +195,9 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
             }
 
             var older = known.Where(status => status.OwnStateVersion < newest).Select(status => status.Node).ToArray();
+            var learners = known.SelectMany(status => status.Members).Where(member => member.Role == "learner");
             var down = Views
-                .Where(view => view is { Status: null, IsReplica: false })
+                .Where(view => view is { Status: null, IsReplica: false } && learners.All(one => one.Id != view.Id))
                 .Select(view => view.Id)
                 .ToArray();
             if (older.Length + down.Length == 0)

@@ -82,16 +82,13 @@ internal sealed partial class MembershipChanges
 #endif
         return rules.Decide(view with { HealthOf = SinceRequest }, change) as MembershipDecision.Reject;
 
-        // A member that moves keeps its health, because the rules let an unresponsive one move anywhere.
         MemberHealth SinceRequest(string id) =>
-            view.HealthOf(id) is var health
-            && health.LastContact > time.GetElapsedTime(requestedAt)
-            && !(id == change.Id && change is MemberChange.Alter { Peer: not null, Role: null })
-                ? health with
+            peers.Find(id)?.HasAnsweredSince(requestedAt) == true
+                ? view.HealthOf(id)
+                : view.HealthOf(id) with
                 {
                     HasFailed = true,
-                }
-                : health;
+                };
     }
 
     private async Task<bool> ConfirmLeadershipAsync(CancellationToken cancellation) =>

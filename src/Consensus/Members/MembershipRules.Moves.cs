@@ -14,9 +14,9 @@ internal sealed partial class MembershipRules
         var moved = old with { Member = move.Moved(old.Member) };
         Member[] holders = [.. HoldersOfAddresses(view, moved).Select(holder => holder.Member)];
 
-        // A stopped member moves to free addresses at once, without waiting for a machine that is gone.
+        // An operator moves a stopped member to free addresses at once, without waiting for a machine that is gone.
         var isDown = old.Id != view.Leader && view.HealthOf(old.Id).HasFailed;
-        return isDown && holders.Length == 0 ? [] : [old.Member, moved.Member, .. holders];
+        return isDown && !move.IsAnnouncement && holders.Length == 0 ? [] : [old.Member, moved.Member, .. holders];
     }
 
     private static IEnumerable<ConfiguredMember> HoldersOfAddresses(MembershipView view, ConfiguredMember moved) =>
@@ -52,20 +52,22 @@ internal sealed partial class MembershipRules
             return taken;
         }
 
-        var losesVoter =
-            moved.IsVoter && moved.Member.Peer != old.Member.Peer && atNew is null && Responds(view, old.Id);
+        var losesVoter = moved.IsVoter && moved.Member.Peer != old.Member.Peer && atNew is null;
 #if CHAOS
         losesVoter &= !StateMachine.Mutant.Is(StateMachine.MemberMutants.MoveWithoutQuorum);
 #endif
-        var healthy = next.Voters.Count(voter => voter.Id != old.Id && IsHealthy(view, voter.Id));
+
+        // If the member is down already, the move takes nothing away, so the others need not have caught up.
+        Func<MembershipView, string, bool> counts = Responds(view, old.Id) ? IsHealthy : Responds;
+        var remaining = next.Voters.Count(voter => voter.Id != old.Id && counts(view, voter.Id));
 
         // A single voter needs no connection for its quorum.
-        if (losesVoter && !move.IsForced && next.Majority > 1 && healthy < next.Majority)
+        if (losesVoter && !move.IsForced && next.Majority > 1 && remaining < next.Majority)
         {
             return Reject(
                 MembershipRejection.WouldLoseQuorum,
-                $"{old.Id} is running, but does not respond at {moved.Member.Peer}. The quorum is {next.Majority} voters, "
-                    + $"and only {healthy} would remain healthy. Check the member's name, or use --force"
+                $"{old.Id} does not respond at {moved.Member.Peer}, so only {remaining} of the {next.Majority} voters "
+                    + "that a quorum needs would remain. Check the member's name, or use --force"
             );
         }
 

@@ -36,6 +36,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
 
     // The timestamp of the last contact; 0 for never.
     private long _contactAt;
+
+    // The timestamp at which the last answered request was sent.
+    private long _askedAt;
     private long _diskReportedAt;
     private PeerDiskSpace? _diskSpace;
     private ClusterMemberStatus _status = link is not null
@@ -158,6 +161,9 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     public void Attach(RaftNode to) => _node = to;
 
     public void RecordContact() => Volatile.Write(ref _contactAt, time.GetTimestamp());
+
+    /// <summary>Whether it has responded to a request that was sent at or after a timestamp.</summary>
+    public bool HasAnsweredSince(long timestamp) => Volatile.Read(ref _askedAt) >= timestamp;
 
     public void OnMatched() => Matched?.Invoke();
 
@@ -312,7 +318,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     {
         // A troubled disk delays the replies too, and says nothing about the network.
         var trips = isTimed && DiskHealth == DiskHealth.Ok ? RoundTrips : null;
-        var started = isTimed ? time.GetTimestamp() : 0;
+        var started = time.GetTimestamp();
         try
         {
             var reply = await call(request, token);
@@ -320,6 +326,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
             // Heartbeats are the usual samples. A pre-vote counts only if several samples in a row are slow.
             trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);
             RecordContact();
+            Volatile.Write(ref _askedAt, started);
             SetStatus(ClusterMemberStatus.Available);
             return reply;
         }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
@@ -29,8 +30,8 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     // The result of the last successful lookup; null before the first.
     private volatile IPAddress[]? _lastAddresses;
 
-    // The index of the IP address to try first: the one that worked last, or the one after a cancelled attempt.
-    private int _firstToTry;
+    // The IP address to try first: the one that worked last, or the one after an address with the wrong node.
+    private volatile IPAddress? _firstToTry;
 
     private volatile bool _prefersAlternative;
 
@@ -73,14 +74,14 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     public void RecordFailure(EndPoint? remote = null)
     {
         _prefersAlternative = Alternative is not null && !_isConfiguredAddressConfirmed && !_prefersAlternative;
-        if (remote is IPEndPoint wrong && Array.IndexOf(_lastAddresses ?? [], wrong.Address) is >= 0 and var position)
+        if (remote is IPEndPoint wrong && _lastAddresses is { } addresses)
         {
-            Volatile.Write(ref _firstToTry, position + 1);
+            _firstToTry = addresses[(Array.IndexOf(addresses, wrong.Address) + 1) % addresses.Length];
         }
     }
 
     /// <summary>Connects.</summary>
-    /// <param name="token">Cancels the attempt. The next one then starts with another address.</param>
+    /// <param name="token">Cancels the attempt.</param>
     /// <exception cref="SocketException">
     /// No process listens there, or the host is unreachable. The error is "connection refused" only if every address
     /// refused.
@@ -107,44 +108,31 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
     }
 
-    /// <summary>Connects to this address, trying each IP address of a DNS name in turn.</summary>
+    /// <summary>Connects to this address, never to the alternative.</summary>
     public async ValueTask<Socket> ConnectToOwnAddressAsync(CancellationToken token)
     {
         var addresses = address.Ip is { } ip ? [ip] : await GetIpAddressesAsync(token);
-        SocketException? failed = null;
-        var first = Volatile.Read(ref _firstToTry);
-        for (var tried = 0; tried < addresses.Length; tried++)
+        var first = Math.Max(0, Array.IndexOf(addresses, _firstToTry));
+        var socket = (
+            await HappyEyeballs.ConnectAsync([.. addresses[first..], .. addresses[..first]], address.Port, time, token)
+        ).Socket;
+        try
         {
-            var position = (first + tried) % addresses.Length;
-            var to = addresses[position];
-            var connecting = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-            try
-            {
-                await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token);
-                Volatile.Write(ref _firstToTry, position);
-                _lastConnected = connecting.RemoteEndPoint;
-                return connecting;
-            }
-            catch (Exception lost)
-            {
-                connecting.Dispose();
-                if (lost is not SocketException unable)
-                {
-                    // The attempt was cancelled, perhaps because this address hangs. Start with the next one next time.
-                    Volatile.Write(ref _firstToTry, position + 1);
-                    throw;
-                }
-
-                // Prefer any other error to "connection refused", which callers take as proof that the process has
-                // ended.
-                if (failed is null or { SocketErrorCode: SocketError.ConnectionRefused })
-                {
-                    failed = unable;
-                }
-            }
+            // Most channels idle until an election needs them. Probes keep a firewall or NAT from forgetting them, and
+            // close those that it has forgotten.
+            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, optionValue: true);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 10);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 2);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, 5);
+            var remote = (IPEndPoint)socket.RemoteEndPoint!;
+            (_lastConnected, _firstToTry) = (remote, remote.Address);
+            return socket;
         }
-
-        throw failed!;
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
     }
 
     /// <summary>

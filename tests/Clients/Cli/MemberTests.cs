@@ -51,6 +51,7 @@ public sealed class MemberTests
     [InlineData("PATCH /v1/members/n2", """{"role":"voter"}""", "promote", "n2")]
     [InlineData("PATCH /v1/members/n2", """{"role":"learner"}""", "demote", "n2")]
     [InlineData("PATCH /v1/members/n2", """{"peer":"127.0.0.1:9"}""", "move", "n2", "--peer", "127.0.0.1:9")]
+    [InlineData("PATCH /v1/members/n2", """{"peer":"h:9","force":true}""", "move", "n2", "--peer", "h:9", "--force")]
     [InlineData("PATCH /v1/members/n2", """{"priority":0}""", "set", "n2", "--priority", "0")]
     [InlineData("DELETE /v1/members/n2", "", "remove", "n2")]
     public async Task A_change_is_one_request(string request, string body, params string[] words)

@@ -153,6 +153,52 @@ public sealed class PeerHostTests : IDisposable
         Assert.Equal(_first, await ConnectAsync(host));
     }
 
+    [Fact]
+    public async Task Next_address_is_tried_while_the_first_is_unresponsive()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "only Linux ignores connections beyond the backlog");
+        using var full = new TcpListener(_first, _port);
+        full.Start(backlog: 0);
+        using var filling = new TcpClient();
+        await filling.ConnectAsync(_first, _port, Cancellation);
+        await Eventually.HoldsAsync("the backlog is full", full.Pending);
+        Listen(_second);
+        _answer = () => Task.FromResult<IPAddress[]>([_first, _second]);
+
+        var connecting = ConnectAsync(Host());
+        while (!connecting.IsCompleted)
+        {
+            _time.Advance(TimeSpan.FromMilliseconds(250));
+            await Task.Yield();
+        }
+
+        Assert.Equal(_second, await connecting);
+    }
+
+    [Fact]
+    public async Task Next_address_is_tried_after_a_rejected_handshake()
+    {
+        Listen(_first);
+        Listen(_second);
+        _answer = () => Task.FromResult<IPAddress[]>([_first, _second]);
+        var host = Host();
+        using var wrong = await host.ConnectAsync(Cancellation);
+
+        host.RecordFailure(wrong.RemoteEndPoint);
+
+        Assert.Equal(_second, await ConnectAsync(host));
+    }
+
+    [Fact]
+    public async Task Connections_send_keep_alive_probes()
+    {
+        Listen(_first);
+        using var socket = await MovedHost().ConnectAsync(Cancellation);
+
+        Assert.NotEqual(0, socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive));
+        Assert.Equal(10, socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime));
+    }
+
     private PeerHost MovedHost() =>
         new(new PeerAddress("old.raft", _port), _ => Task.FromResult<IPAddress[]>([_first]), _time)
         {

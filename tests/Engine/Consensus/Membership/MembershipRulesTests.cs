@@ -73,11 +73,16 @@ public sealed class MembershipRulesTests
             { "n1! n2l~", "promote n2", "LearnerBehind" },
             { "n1! n2~ n3 n4 n5", "remove n3", "n1, n2, n4, n5" },
             { "n1! n2# n3", "remove n3", "WouldLoseQuorum" },
-            { "n1! n2", "move n2 @9", "n1, n2" },
+            { "n1! n2", "move n2 @9", "WouldLoseQuorum" },
+            { "n1! n2", "force n2 @9", "n1, n2" },
+            { "n1! n2l", "move n2 @9", "n1, n2 (learner)" },
+            { "n1! n2 n3", "move n2 @9", "n1, n2, n3" },
+            { "n1! n2 n3-", "move n2 @9", "WouldLoseQuorum" },
+            { "n1! n2 n3?", "move n1 @9", "WouldLoseQuorum" },
             { "n1! n2", "move n2 @1", "AddressTaken" },
             { "n1! n2", "move n2 @2", "nothing" },
             { "n1!", "move n1 @9", "n1" },
-            { "n1! n2?", "move n2 @9", "n1, n2" },
+            { "n1! n2? n3-", "move n2 @9", "n1, n2, n3" },
         };
 
     [Theory]
@@ -261,14 +266,46 @@ public sealed class MembershipRulesTests
     [InlineData("n1! n2 n3-", 9, true)]
     [InlineData("n1! n2 n3#", 9, false)]
     [InlineData("n1! n2 n3?", 9, false)]
-    [InlineData("n1! n2l#", 9, false)]
+    [InlineData("n1! n2l#", 9, true)]
     [InlineData("n1! n2 n3#", 8, true)]
     [InlineData("n1! n2 n3#", ClusterConfiguration.Undecided, true)]
-    public void Only_a_raise_to_9_needs_all_members_up(string members, int version, bool isRaised)
+    public void Only_a_raise_to_9_needs_all_voters_up(string members, int version, bool isRaised)
     {
         var view = View(members) with { StateVersionOf = _ => 9 };
 
         Assert.Equal(isRaised, _rules.Decide(view, new MemberChange.Raise(version)) is MembershipDecision.Propose);
+    }
+
+    [Theory]
+    [InlineData("n1", false)]
+    [InlineData("n2", false)]
+    [InlineData("n3", true)]
+    public void Join_under_a_taken_name_suggests_a_move_only_if_it_is_down(string id, bool suggests)
+    {
+        var rejection = Assert.IsType<MembershipDecision.Reject>(
+            _rules.Decide(View("n1! n2 n3?"), Change($"add {id} @9"))
+        );
+
+        Assert.Equal(suggests, rejection.Detail.Contains("member move", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Member_that_responds_at_both_addresses_moves_if_it_is_one_process(bool isOneProcess)
+    {
+        var (old, moved) = (Named("n2", "2"), Named("n2", "9"));
+        var process = ProcessStamp.Draw(moved);
+        var move = (MemberChange.Alter)Change("move n2 @9") with
+        {
+            Found = new Dictionary<Member, ProcessStamp?>
+            {
+                [old] = isOneProcess ? process : ProcessStamp.Draw(old),
+                [moved] = process,
+            },
+        };
+
+        Assert.Equal(isOneProcess, _rules.Decide(View("n1! n2"), move) is MembershipDecision.Propose);
     }
 
     private static MembershipView View(string text)
@@ -315,6 +352,7 @@ public sealed class MembershipRulesTests
             "add" => new MemberChange.Add(at, Promotion.Auto) { IsReplica = at.Id[0] == 'r' },
             "promote" => new MemberChange.Alter(words[1]) { Role = MemberRole.Voter },
             "demote" => new MemberChange.Alter(words[1]) { Role = MemberRole.Learner },
+            "force" => new MemberChange.Alter(words[1]) { Peer = at.Peer, IsForced = true },
             "move" => new MemberChange.Alter(words[1]) { Url = at.Url, Peer = at.Peer },
             _ => new MemberChange.Remove(words[1]),
         };

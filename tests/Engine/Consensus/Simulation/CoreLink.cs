@@ -9,8 +9,14 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// <summary>
 /// A way to another core in memory, with the delays and cuts of the network and the time limits of real links.
 /// </summary>
-internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPeerLink
+internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, string name) : IPeerLink
 {
+    private volatile CoreNode? _reached;
+
+    public ProcessStamp? Process => _reached?.Core.Claim.Process;
+
+    public bool ReachesProcess => _reached is { IsUp: true };
+
     public int StateVersion => EntryCodec.Format;
 
     public bool AcceptsProposals => false;
@@ -71,7 +77,14 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     public ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
         AskAsync(other => other.Core.DiskWatch.RespondAsync(from.Name, query, other.Ended), token);
 
-    public ValueTask PrepareAsync(CancellationToken token) => ValueTask.CompletedTask;
+    public ValueTask PrepareAsync(CancellationToken token) => new(IdentifyAsync());
+
+    public Task<ProcessStamp?> IdentifyAsync() => Task.FromResult(Connect()?.Core.Claim.Process);
+
+    public async Task<LogMark> IntroduceAsync() =>
+        Connect() is { } other && await IsServedAsync(other)
+            ? other.Core.Peers.Find(from.Name)?.Watermark.Mark ?? default
+            : default;
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(
         ReadOnlyMemory<byte> frame,
@@ -83,6 +96,31 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
         throw new NotSupportedException("the clients of a simulation write on the leader");
 
     public void Dispose() { }
+
+    private CoreNode? Connect() =>
+        _reached =
+            cluster.Find(to) is { IsUp: true, IsFrozen: false } other
+            && other.Name == name
+            && cluster.Network.Connects(from.Number, to)
+                ? other
+                : null;
+
+    private async Task<bool> IsServedAsync(CoreNode other)
+    {
+        var caller = from.Core;
+        var rejection = await other.Core.Clones.CheckAsync(
+            from.Name,
+            caller.Claim.Process,
+            caller.Callers.NewestIndex,
+            CancellationToken.None
+        );
+        if (rejection is { IsFinal: true })
+        {
+            caller.Claim.OnDuplicateReported(rejection.Message);
+        }
+
+        return rejection is null;
+    }
 
     private async ValueTask<T> AskAsync<T>(Func<CoreNode, ValueTask<T>> handle, CancellationToken token)
     {
@@ -119,6 +157,11 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
         try
         {
             await other.Awake.WaitAsync(other.Ended);
+            if (other.Name != name || !await IsServedAsync(other))
+            {
+                throw new PeerUnavailableException("rejected");
+            }
+
             var reply = await handle(other);
             await other.Awake.WaitAsync(other.Ended);
             await TravelAsync(to, from.Number, other);

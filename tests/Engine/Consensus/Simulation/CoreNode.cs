@@ -20,14 +20,14 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
 
     public CoreNode(CoreCluster cluster, int number, ConsensusOptions options, SimulatedStorage storage, int seed)
     {
-        (_history, Number, Storage) = (cluster.History, number, storage);
+        (_history, Number, Storage, Options) = (cluster.History, number, storage, options);
         Core = new RaftCore(
             options,
             storage,
-            to => new CoreLink(cluster, this, History.NumberOf(to.Id)),
+            to => new CoreLink(cluster, this, cluster.MachineAt(to.Peer), to.Id),
             TimeProvider.System,
             new Random(seed).NextDouble,
-            (_, why) => _history.Require(!IsUp, why),
+            OnExit,
             NullLoggerFactory.Instance
         )
         {
@@ -45,7 +45,12 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
 
     public int Number { get; }
 
-    public string Name => History.NameOf(Number);
+    public string Name => Options.Self.Id;
+
+    public ConsensusOptions Options { get; }
+
+    /// <summary>Whether it has exited because its original is running.</summary>
+    public bool IsRejectedClone { get; private set; }
 
     public RaftCore Core { get; }
 
@@ -135,6 +140,12 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
         await Core.StopAsync(() => { }, CancellationToken.None);
         await Core.DisposeAsync();
         await Storage.DisposeAsync();
+    }
+
+    private void OnExit(int code, string why)
+    {
+        IsRejectedClone |= code == RaftCluster.Node.ExitCode.JoinRejected && Name != History.NameOf(Number);
+        _history.Require(!IsUp || IsRejectedClone, why);
     }
 
     private async Task RepeatAsync(Func<CancellationToken, Task> request)

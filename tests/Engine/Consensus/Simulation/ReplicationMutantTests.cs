@@ -21,6 +21,13 @@ public sealed class ReplicationMutantTests
     public Task Real_cores_replace_voters_wrongly_with_the_mutant(string mutant) =>
         CatchAsync(mutant, CoreCluster.RunReplacementsAsync);
 
+    public static TheoryData<string> MistakeMutants => [.. MemberMutants.All];
+
+    [Theory]
+    [MemberData(nameof(MistakeMutants))]
+    public Task Real_cores_accept_a_mistake_with_the_mutant(string mutant) =>
+        CatchAsync(mutant, CoreCluster.RunMistakeAsync);
+
     [Theory]
     [MemberData(nameof(DiskMutants))]
     public Task Real_cores_misjudge_a_disk_with_the_mutant(string mutant) =>

@@ -46,6 +46,10 @@ public sealed class SimulationTests
     public Task Real_cores_replace_dead_voters_one_for_one() =>
         RunCoresAsync(Seeds(ReplacementSchedule.Kinds), CoreCluster.RunReplacementsAsync);
 
+    [Fact, Essential]
+    public Task Real_cores_survive_clones_and_mistyped_commands() =>
+        RunCoresAsync(Seeds(CoreCluster.KindsOfMistakes), CoreCluster.RunMistakeAsync);
+
     private static Task RunCoresAsync(IEnumerable<int> seeds, Func<int, Task<History>> run) =>
         Parallel.ForEachAsync(
             seeds,

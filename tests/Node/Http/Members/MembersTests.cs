@@ -229,6 +229,8 @@ public sealed class MembersTests
     [InlineData("POST", "/v1/members", """{"id":9}""", "id")]
     [InlineData("POST", "/v1/members", """{"name":"n9"}""", "name")]
     [InlineData("PATCH", "/v1/members/n1", "{}", "body")]
+    [InlineData("PATCH", "/v1/members/n1", """{"role":"learner","force":true}""", "force")]
+    [InlineData("PATCH", "/v1/members/n1", """{"peer":"h:1","self":1}""", "self")]
     [InlineData("PATCH", "/v1/members/n1", """{"role":"king"}""", "role")]
     [InlineData("PATCH", "/v1/members/n1", """{"id":"n2"}""", "id")]
     [InlineData("PATCH", "/v1/members/n1", """{"peer":"nowhere"}""", "peer")]

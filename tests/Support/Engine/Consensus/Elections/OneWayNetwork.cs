@@ -16,6 +16,7 @@ internal sealed class OneWayNetwork : IAsyncDisposable
     private readonly Dictionary<(string From, Member To), TcpListener> _ways = [];
     private readonly HashSet<string> _mute = [];
     private readonly HashSet<string> _deaf = [];
+    private readonly HashSet<(string, string)> _cutLinks = [];
     private readonly CancellationTokenSource _end = new();
     private readonly List<Task> _accepting = [];
 
@@ -59,12 +60,16 @@ internal sealed class OneWayNetwork : IAsyncDisposable
         Deafen(id);
     }
 
+    /// <summary>From now on nothing passes between two nodes.</summary>
+    public void Cut(string one, string other) => Set(() => _cutLinks.UnionWith([(one, other), (other, one)]));
+
     /// <summary>All ways are open again.</summary>
     public void Mend() =>
         Set(() =>
         {
             _mute.Clear();
             _deaf.Clear();
+            _cutLinks.Clear();
         });
 
     /// <inheritdoc/>
@@ -98,7 +103,8 @@ internal sealed class OneWayNetwork : IAsyncDisposable
         }
     }
 
-    private bool IsOpen(string from, string to) => !_mute.Contains(from) && !_deaf.Contains(to);
+    private bool IsOpen(string from, string to) =>
+        !_mute.Contains(from) && !_deaf.Contains(to) && !_cutLinks.Contains((from, to));
 
     private IPEndPoint Way(string from, Member to)
     {

@@ -1,0 +1,115 @@
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.EndToEnd.Writing;
+using ExitCode = RaftCluster.Node.ExitCode;
+
+namespace RaftCluster.Tests.EndToEnd;
+
+/// <summary>Nodes that start with other addresses: clones exit, and members that have moved are corrected.</summary>
+public sealed class CloneTests : ClusterTests
+{
+    [Theory, Long]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Clones_of_all_nodes_exit_and_lose_no_write(bool hasMembers)
+    {
+        await TestCluster.KillAsync(Cluster.Nodes);
+        var copies = Cluster.Nodes.Select(Copy).ToArray();
+        Cluster.StartAll();
+        await Cluster.ReadyAsync();
+        var ledger = new Ledger();
+        await using (var writers = Writers.Start(Cluster, ledger, "w", 1))
+        {
+            await Task.WhenAll(
+                copies.Select(copy => RequireExitAsync(copy with { Members = hasMembers ? MembersOf(copies) : null }))
+            );
+            await writers.ProgressAsync(20);
+        }
+
+        await RequireAddressesAsync();
+        await Audit.HoldsAsync(Cluster, ledger);
+    }
+
+    [Fact, Long]
+    public async Task Clone_that_advertises_the_addresses_of_its_original_exits()
+    {
+        var original = Cluster.Nodes[0];
+        await TestCluster.KillAsync(Cluster.Nodes);
+        var copy = Copy(original);
+
+        // The others stay down, so the clone must find its original by itself.
+        original.Start();
+        await Eventually.HoldsAsync("it listens", async () => await original.ViewAsync() is not null);
+
+        await RequireExitAsync(original.Settings with { Data = copy.Data, Options = ["--listen", "127.0.0.2"] });
+        Assert.True(original.IsUp);
+    }
+
+    [Theory, Long]
+    [InlineData("021", "021")]
+    [InlineData("120", "120")]
+    [InlineData("120", "012")]
+    [InlineData("012", "120")]
+    [InlineData("120", "201")]
+    public async Task Exchanged_addresses_are_corrected(string urls, string peers)
+    {
+        var old = Cluster.Nodes.ToArray();
+        await TestCluster.KillAsync(old);
+        var moved = old.Select(
+                (node, at) =>
+                    node.Settings with
+                    {
+                        Http = old[urls[at] - '0'].Settings.Http,
+                        Peer = old[peers[at] - '0'].Settings.Peer,
+                    }
+            )
+            .ToArray();
+        foreach (var (node, settings) in old.Zip(moved))
+        {
+            Cluster.Replace(node, new NodeProcess(settings with { Members = MembersOf(moved) }));
+        }
+
+        Cluster.StartAll();
+        await Cluster.ReadyAsync();
+
+        await RequireAddressesAsync();
+        foreach (var node in Cluster.Nodes)
+        {
+            Assert.Equal(201, (await node.Client.PutAsync(node.Id, "1", ("Raft-Durability", "all"))).Status);
+        }
+    }
+
+    private static NodeSettings Copy(NodeProcess node)
+    {
+        var copy = TestCluster.NewSettings(node.Id, $"{node.Settings.Data}-copy", []);
+        FolderCopy.Make(node.Settings.Data, copy.Data);
+        return copy;
+    }
+
+    private static string MembersOf(NodeSettings[] nodes) =>
+        string.Join(',', nodes.Select(node => $"{node.Id}={node.Url}/{node.Peer}"));
+
+    private static async Task RequireExitAsync(NodeSettings settings)
+    {
+        await using var clone = new NodeProcess(settings);
+        clone.Start();
+        Assert.Equal(ExitCode.JoinRejected, await clone.EndAsync());
+        Assert.Contains($"already running as {clone.Id}", clone.Log.Errors[^1], StringComparison.Ordinal);
+    }
+
+    private async Task RequireAddressesAsync()
+    {
+        var expected = Cluster.Nodes.Select(node => $"{node.Id}={node.Settings.Url}/{node.Settings.Peer}").ToHashSet();
+        foreach (var node in Cluster.Nodes)
+        {
+            await Eventually.HoldsAsync(
+                $"{node.Id} lists the right addresses",
+                async () =>
+                {
+                    var status = await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null);
+                    var members = System.Text.Json.Nodes.JsonNode.Parse(status.Text)!["members"]!.AsArray();
+                    return expected.SetEquals(members.Select(one => $"{one!["id"]}={one["url"]}/{one["peer"]}"));
+                }
+            );
+        }
+    }
+}
