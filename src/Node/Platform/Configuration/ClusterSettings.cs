@@ -19,7 +19,7 @@ internal static class ClusterSettings
     private static readonly string[] _local = (
         "node data http peer listen members join join- first-start promote replica cluster cluster-id site tls- "
         + "insecure priority zone weight accept-history-time rebuild restart-after-damage disk-reserve max-connections "
-        + "http-hosts backup- s3- archive-every exit-with-parent log- audit- otlp- trace-sample"
+        + "http-hosts backup- s3- archive-every exit-with-parent log- audit- otlp- trace-sample shutdown-delay"
     ).Split(' ');
 
     /// <summary>Options that affect only a node's own pace, or its own clients.</summary>

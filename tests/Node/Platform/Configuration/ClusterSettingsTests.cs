@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.Node.Platform.Configuration;
 public sealed class ClusterSettingsTests
 {
     [Theory]
-    [InlineData("--failover manual", "failover manual", true)]
+    [InlineData("--replace-dead-voters 600s", "replace-dead-voters 10m", true)]
     [InlineData("--max-value 2048", "max-value 2KiB", true)]
     [InlineData("--strict-homes", "strict-homes on", true)]
     [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]
