@@ -81,7 +81,7 @@ internal sealed partial class MembershipRules
             .FirstOrDefault(change => change is MemberChange.Remove);
     }
 
-    /// <summary>A member that may have the last copy of a row only loses its vote, so it can still deliver it.</summary>
+    /// <summary>A member that may have the last copy of a row only loses its vote, so it can deliver it.</summary>
     private MemberChange Retire(MembershipView view, ConfiguredMember dead) =>
         TableThatNeeds(view, dead.Id) is null ? new MemberChange.Remove(dead.Id) { IsDead = true } : Demote(dead);
 

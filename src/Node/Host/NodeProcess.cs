@@ -86,7 +86,7 @@ internal static partial class NodeProcess
         supervisor.SetStatus(
             options.Join.IsEmpty
                 ? "opens its data"
-                : $"opens its data, or joins through {string.Join(", ", options.Join.Select(url => Addresses.Format(url)))}"
+                : $"opens its data, or joins through {string.Join(", ", options.Join.Select(Addresses.Format))}"
         );
         DataFolder? folder = null;
         IBackupStore? backupStore = null;
