@@ -16,6 +16,9 @@ public sealed partial class LeaseService
     /// <summary>A change of leader loses the time since the last checkpoint.</summary>
     internal static readonly TimeSpan CheckpointInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>While no lease expires within this time, the clock alone is saved less often.</summary>
+    private static readonly TimeSpan _distantExpiry = TimeSpan.FromHours(1);
+
     /// <summary>The least time that a new leader gives the holder of a lease or a lock.</summary>
     internal static readonly TimeSpan HolderGrace = TimeSpan.FromSeconds(5);
 
@@ -106,17 +109,23 @@ public sealed partial class LeaseService
             tenure.Cancellation.ThrowIfCancellationRequested();
             var deadlines = tenure.Expiries.Withdrawals(MaxDeadlinesPerEntry);
             deadlines.AddRange(saves ? tenure.Expiries.TakeUnsaved(Now, tenure.ClockOffset, MaxDeadlinesPerEntry) : []);
-            if (deadlines.Count == 0 && !(saves && tenure.Expiries.HasSaved))
+            if (deadlines.Count == 0 && !(saves && IsClockDue(tenure)))
             {
                 // A renewal may wait for a lease that has ended since.
                 tenure.SignalCheckpoint();
                 return null;
             }
 
+            tenure.CheckpointedAt = Now;
             var ms = (long)(Now + tenure.ClockOffset).TotalMilliseconds;
             return new LeaseCheckpoint(new LeaseClock(Epoch, tenure.Term, ++_sequence, ms), deadlines);
         }
     }
+
+    // A failover may add the quiet time to a renewed lease anyway, so this pause does not raise that bound.
+    private bool IsClockDue(Tenure tenure) =>
+        tenure.Expiries.HasSaved
+        && !(tenure.Expiries.Next - Now > _distantExpiry && Now - tenure.CheckpointedAt < LeaseExpiries.QuietTime);
 
     private async Task<bool> TryCommitAsync(Tenure tenure, LeaseCheckpoint checkpoint)
     {

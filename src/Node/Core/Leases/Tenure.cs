@@ -38,6 +38,9 @@ internal sealed class Tenure(long term)
     /// <summary>How far the lease clock is ahead of the service's monotonic time.</summary>
     public TimeSpan ClockOffset { get; set; }
 
+    /// <summary>When the last checkpoint was proposed; null before the first.</summary>
+    public TimeSpan? CheckpointedAt { get; set; }
+
     /// <summary>Has an item when a checkpoint is needed.</summary>
     public Channel<bool> CheckpointRequests { get; } = Channel.CreateBounded<bool>(1);
 

@@ -29,6 +29,23 @@ public sealed partial class LeaseKeeperTests
     }
 
     [Fact]
+    public async Task Distant_expiry_costs_one_entry_in_ten_seconds()
+    {
+        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        leader.PutRow(TimeSpan.FromHours(8000));
+        await leader.CountAsync(10 * Second);
+        var proposed = leader.Consensus.Proposed;
+
+        for (var second = 1; second < 10; second++)
+        {
+            await leader.PassAsync(Second);
+        }
+
+        await leader.CountAsync(Second);
+        Assert.Equal(proposed + 1, leader.Consensus.Proposed);
+    }
+
+    [Fact]
     public async Task Holder_gets_time_to_find_the_leader_but_failovers_do_not_add_up()
     {
         await using var leader = await Leader.StartAsync(EntryCodec.Format);
@@ -159,11 +176,16 @@ public sealed partial class LeaseKeeperTests
         /// <summary>Lets time pass, and waits until a checkpoint has all of it.</summary>
         public async Task CountAsync(TimeSpan time)
         {
+            await PassAsync(time);
+            await Eventually.HoldsAsync("the time is saved", () => Clock.Ms == (long)_counted.TotalMilliseconds);
+        }
+
+        public async Task PassAsync(TimeSpan time)
+        {
             var due = Time.GetElapsedTime(0) + LeaseService.CheckpointInterval;
             await Eventually.HoldsAsync("the next checkpoint is timed", () => Time.Due.Contains(due));
             Time.Jump(time);
             _counted += time;
-            await Eventually.HoldsAsync("the time is saved", () => Clock.Ms == (long)_counted.TotalMilliseconds);
         }
 
         public async Task FailOverAsync()
