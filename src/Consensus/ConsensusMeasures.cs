@@ -33,6 +33,12 @@ public sealed class ConsensusMeasures
         internal set;
     }
 
+    /// <summary>Why the only voter rejects writes, if its rows are corrupt; otherwise null.</summary>
+    internal string? CorruptOnlyRows { get; set; }
+
+    /// <summary>The same for its replica of the leaderless tables.</summary>
+    internal string? CorruptOnlyReplica { get; set; }
+
     /// <summary>Describes a log segment that has recently disappeared while it was in use; null for none.</summary>
     internal string? LostLog { get; set; }
 

@@ -67,7 +67,7 @@ public static partial class FailStop
     {
         // The first failure determines the exit code. Later ones block here until the process ends.
         _ending.Enter();
-        var lines = $"raftcluster-node: {PinnedDirectory.Describe(message)}\n";
+        var lines = LastLine(code, message);
         if (code == ExitCode.Internal && ApplyingEntry is > 0 and var entry)
         {
             // A node never skips an entry by itself: the failure may be its own, and the replicas would then differ.
@@ -88,6 +88,19 @@ public static partial class FailStop
 
         Environment.Exit(code);
         throw new System.Diagnostics.UnreachableException();
+    }
+
+    /// <summary>The line that says why a node exits, with the remedy for a failure of its files.</summary>
+    internal static string LastLine(int code, string message)
+    {
+        var remedy = code switch
+        {
+            ExitCode.Disk => ". Check that file and its disk, and start the node again",
+            ExitCode.Corrupt when !SelfRestart.HealsAtNextStart =>
+                ". For a missing or corrupt file, put it back, or see docs/operate/damage.md",
+            _ => "",
+        };
+        return $"raftcluster-node: {PinnedDirectory.Describe(message)}{remedy}\n";
     }
 
     /// <summary>

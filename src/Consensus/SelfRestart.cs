@@ -20,6 +20,8 @@ internal static partial class SelfRestart
     private static volatile Thread? _thread;
     private static volatile bool _nextStartHeals;
 
+    public static bool HealsAtNextStart => _nextStartHeals;
+
     /// <summary>Turns it on for this process, on Linux.</summary>
     /// <param name="stop">Cancelled when the node is told to stop, which rules a restart out.</param>
     public static void Enable(TimeProvider time, CancellationToken stop)

@@ -33,7 +33,7 @@ public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(sha
         Assert.Equal(ExitCode.Disk, await hurt.EndAsync());
         var said = hurt.Log.LastWords();
         Assert.Contains(Path.Combine(hurt.Settings.Data, "log"), said, StringComparison.Ordinal);
-        Assert.EndsWith("failed: Input/output error", said, StringComparison.Ordinal);
+        Assert.Contains("failed: Input/output error. Check that file", said, StringComparison.Ordinal);
         await ComesBackAsync(hurt);
     }
 

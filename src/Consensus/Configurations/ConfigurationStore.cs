@@ -111,8 +111,7 @@ internal sealed class ConfigurationStore
                 _path,
                 offset: 0,
                 index: null,
-                $"it is missing or an older copy, and lacks the members of entry {unknown}. Put the file back, or "
-                    + "see docs/operate/damage.md"
+                $"it is missing or an older copy, and lacks the members of entry {unknown}"
             );
         }
 

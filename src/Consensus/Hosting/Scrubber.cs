@@ -8,8 +8,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Hosting;
 
 /// <summary>
-/// Reads all of a node's files in the background, so that damage is found while the other nodes have none. A damaged
-/// node ends, to be rebuilt at its next start, but only while the others can do without it. Until then it serves.
+/// Reads all of a node's files in the background, so that corruption is found while the other nodes have none. Intact
+/// rows replace a corrupt log. Otherwise the node exits, to be rebuilt, but only while the others can do without it.
 /// </summary>
 internal sealed partial class Scrubber(
     NodeStorage storage,
@@ -66,16 +66,13 @@ internal sealed partial class Scrubber(
 
     private async Task RunPassAsync()
     {
-        var inLog = await CheckLogAsync(storage);
-        var own = inLog ?? await CheckRowsAsync(storage);
+        var own = await CheckAsync(storage);
 
-        // Damage to the tables without a leader is only reported: no other node may have some of their sound rows.
-        var damage = own;
-        if (OtherStore?.Invoke() is { } other)
-        {
-            damage ??= await CheckLogAsync(other) ?? await CheckRowsAsync(other);
-        }
-
+        // Corrupt leaderless rows never stop the node: no other node may have some of the intact ones.
+        var leaderless = OtherStore?.Invoke() is { } other ? await CheckAsync(other) : null;
+        var damage = own ?? leaderless;
+        options.Measures.CorruptOnlyRows = WhyWritesAreUnsafe(own);
+        options.Measures.CorruptOnlyReplica = WhyWritesAreUnsafe(leaderless);
         options.Measures.Damage = damage?.Message;
         if (damage is null)
         {
@@ -84,12 +81,18 @@ internal sealed partial class Scrubber(
         }
 
         Log.Found(logger, damage.Message);
-        if (own is { Code: ExitCode.Corrupt } && await IsDispensableAsync())
+        if (own is { Code: ExitCode.Corrupt, IsBeingRepaired: false } && await IsDispensableAsync())
         {
             await core.LeadershipChanges.ResignBeforeExitAsync();
-            stop(own.Code, inLog is null ? storage.RecordDamage(own.Message) : NodeStorage.Healed(own.Message));
+            stop(own.Code, own.IsInRows ? storage.RecordDamage(own.Message) : NodeStorage.Healed(own.Message));
         }
     }
+
+    private string? WhyWritesAreUnsafe(Failure? failure) =>
+        failure is { Code: ExitCode.Corrupt, IsInRows: true } && core.Peers.VoterNames.Length == 1
+            ? "the only voter's rows are corrupt, so a restart could lose this write; nothing was done. "
+                + "Export the rows before you stop the node: see docs/operate/damage.md"
+            : null;
 
     /// <summary>Whether there is a leader, and a majority of the voters responds without this node.</summary>
     private async Task<bool> IsDispensableAsync()
@@ -121,16 +124,22 @@ internal sealed partial class Scrubber(
         }
     }
 
-    private async Task<Failure?> CheckLogAsync(ILoggedStore store)
+    private async Task<Failure?> CheckAsync(ILoggedStore store)
     {
-        var failure = await ConfirmAsync(() => ReadLog(store.Log));
-        if (failure is { Code: ExitCode.Corrupt })
+        var inLog = await ConfirmAsync(() => ReadLog(store.Log));
+        if (inLog is { Code: ExitCode.Corrupt })
         {
             // The rows in memory may be the only intact copy of those entries.
             _ = await ConfirmAsync(store.Flush);
         }
 
-        return failure;
+        if (await CheckRowsAsync(store) is { } inRows)
+        {
+            return inRows with { IsInRows = true };
+        }
+
+        // A start would not read the writes that follow the corruption, so they must go to new segments.
+        return inLog is { Code: ExitCode.Corrupt } ? inLog with { IsBeingRepaired = store.Log.Abandon() } : inLog;
     }
 
     // A log is short, and its segments are soon reused, so it is read without a pause.
@@ -205,7 +214,7 @@ internal sealed partial class Scrubber(
         return new Failure(code, last!.Message);
     }
 
-    private sealed record Failure(int Code, string Message);
+    private sealed record Failure(int Code, string Message, bool IsInRows = false, bool IsBeingRepaired = false);
 
     private static partial class Log
     {

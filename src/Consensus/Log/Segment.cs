@@ -34,7 +34,10 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
     }
 
     /// <summary>Whether another program has deleted, replaced or truncated the file.</summary>
-    public bool IsLost => !File.IsAtPath || File.Length < Size;
+    public bool IsLost => IsAbandoned || !File.IsAtPath || File.Length < Size;
+
+    /// <summary>Whether it belonged to the log when scrubbing found that corrupt.</summary>
+    public bool IsAbandoned { get; set; }
 
     /// <summary>How many bytes of synced records it has.</summary>
     public long RecordBytes => End - SegmentHeader.RecordsBegin;

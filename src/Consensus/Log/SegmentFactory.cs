@@ -86,7 +86,7 @@ internal sealed class SegmentFactory(
     public void Remove(Segment segment)
     {
         // The file is closed only if no reader uses it. A file of another size, such as the first, is not reused.
-        var isReusable = segment.Size == options.SegmentBytes && segment.File.IsAtPath;
+        var isReusable = segment.Size == options.SegmentBytes && !segment.IsLost;
         var closed = segment.Release();
         if (closed && _spare is null && isReusable)
         {

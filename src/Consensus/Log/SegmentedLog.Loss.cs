@@ -26,7 +26,7 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Finds the newest segment that was deleted, replaced or truncated; null if there is none.</summary>
+    /// <summary>Finds the newest segment that was deleted, replaced, truncated or abandoned; null for none.</summary>
     internal LostSegment? FindLostSegment()
     {
         List<Segment> segments;
@@ -61,6 +61,22 @@ public sealed partial class SegmentedLog
         finally
         {
             segments.ForEach(segment => segment.Release());
+        }
+    }
+
+    /// <summary>Has all segments count as lost, because one is corrupt.</summary>
+    /// <returns>False if those of an earlier call are not replaced yet.</returns>
+    internal bool Abandon()
+    {
+        lock (_gate)
+        {
+            var isFirst = !_index.Segments.Any(segment => segment.IsAbandoned);
+            foreach (var segment in _index.Segments)
+            {
+                segment.IsAbandoned = true;
+            }
+
+            return isFirst;
         }
     }
 

@@ -40,6 +40,11 @@ internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservat
     public static WriteAdmission Check(RequestContext request, in ExaminedWrite examined, bool freesHistory = false)
     {
         var node = request.Node;
+        if (node.Diagnosis.Metrics.Consensus.CorruptOnlyRows is { } corruption)
+        {
+            return new(new Problem(ProblemCode.TooFewCopies, corruption), space: null);
+        }
+
         var transaction = examined.Plan.Transaction.Span;
         if ((examined.CapacityProblem ?? (freesHistory ? null : DiskSpaceChecks.Reject(node, transaction))) is { } full)
         {

@@ -122,7 +122,8 @@ internal sealed partial class FileWatch : IAsyncDisposable
         while (log.FindLostSegment() is { } lost)
         {
             _lostAt = _time.GetTimestamp();
-            _measures.LostLog = $"{lost.Path} was deleted, replaced or truncated by another program";
+            _measures.LostLog =
+                $"{lost.Path} was deleted, replaced or truncated by another program, or its log is corrupt";
             if (_reported.Add(lost.Path))
             {
                 LogLost(_log, _measures.LostLog);

@@ -130,6 +130,14 @@ internal sealed partial class NodeHost(
                 logging,
                 time
             );
+            if (
+                LocalReplicaManager.FindLossOfOnlyReplica(options.Data, consensus.ReplicaNodes, storage.Rows) is
+                { } loss
+            )
+            {
+                return new StartFault(ExitCode.Corrupt, loss);
+            }
+
             return await consensus.Core.Claim.MayStartAsync(stop.Token)
                 ? await ServeAsync(storage, space, consensus, audit)
                 : null;
@@ -306,6 +314,7 @@ internal sealed partial class NodeHost(
             {
                 RecordMemory = connections.Budgets.LeaderlessRecords,
                 QueueMemory = connections.Budgets.ReplicaQueues,
+                Corruption = () => diagnosis.Metrics.Consensus.CorruptOnlyReplica,
                 Epoch = folder.Identity.Epoch,
                 Log = new PlacementLog(consensus),
                 CatchUp = new PlacementLog(consensus).CatchUpAsync,
@@ -342,7 +351,7 @@ internal sealed partial class NodeHost(
         {
             return new StartFault(
                 ExitCode.DataFolder,
-                $"the audit log {audit.Path} can't be written: {OneLine.Of(failed)}"
+                $"the audit log {audit.Path} can't be written: {OneLine.Of(failed)}. Fix that, and start the node again"
             );
         }
     }

@@ -135,7 +135,7 @@ internal static partial class NodeProcess
 
         if (fault is not null)
         {
-            StandardError.Write($"raftcluster-node: {fault.Message}\n");
+            StandardError.Write(FailStop.LastLine(fault.Code, fault.Message));
             return fault.Code;
         }
 

@@ -369,18 +369,9 @@ internal sealed unsafe partial class Database
     /// </returns>
     private static HashSet<Family> CheckFamilies(string folder, nint options, OpenMode mode)
     {
-        // Every RocksDB store has a file CURRENT.
-        if (!File.Exists(Path.Combine(folder, "CURRENT")))
+        if (StoreProbe.IsNew(folder, mayBeNew: mode == OpenMode.OpenOrCreate))
         {
-            // A new store would delete the table files that it finds.
-            if (mode == OpenMode.OpenOrCreate && !StoreProbe.HasTables(folder))
-            {
-                return [.. Enum.GetValues<Family>()];
-            }
-
-            throw Directory.Exists(folder)
-                ? new StorageException(folder, StorageFault.Corrupt, "its file CURRENT is missing")
-                : new StorageException(folder, StorageFault.Disk, "there is no such folder");
+            return [.. Enum.GetValues<Family>()];
         }
 
         var missing = Enum.GetValues<Family>().ToHashSet();

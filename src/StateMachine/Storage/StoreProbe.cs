@@ -15,7 +15,7 @@ public static unsafe class StoreProbe
     // A compaction of a store in use may delete a file between the reading of the manifest and that of the file.
     private const int Attempts = 3;
 
-    private static readonly RowStoreOptions _options = new() { BlockCacheBytes = 1 << 20, MaximumOpenFiles = 32 };
+    internal static readonly RowStoreOptions Options = new() { BlockCacheBytes = 1 << 20, MaximumOpenFiles = 32 };
 
     /// <summary>The position of a <see cref="RowStore"/>; the default if it is missing or new.</summary>
     /// <exception cref="StorageException">The files are corrupt or unreadable.</exception>
@@ -25,9 +25,22 @@ public static unsafe class StoreProbe
     /// <exception cref="StorageException">The files are corrupt or unreadable.</exception>
     public static long IndexOfReplica(string folder) => ReadApplied(folder, BinaryPrimitives.ReadInt64LittleEndian);
 
-    /// <summary>Whether a directory has table files, which every store has from its first flush on.</summary>
-    public static bool HasTables(string folder) =>
-        Directory.Exists(folder) && Directory.EnumerateFiles(folder, "*.sst").Any();
+    /// <summary>Whether a directory has no store yet. A new store would delete the table files that it finds.</summary>
+    /// <exception cref="StorageException">It has table files, but no file CURRENT.</exception>
+    internal static bool IsNew(string folder, bool mayBeNew = true)
+    {
+        if (File.Exists(Path.Combine(folder, "CURRENT")))
+        {
+            return false;
+        }
+
+        if (Directory.Exists(folder) && (!mayBeNew || Directory.EnumerateFiles(folder, "*.sst").Any()))
+        {
+            throw new StorageException(folder, StorageFault.Corrupt, "its file CURRENT is missing");
+        }
+
+        return mayBeNew ? true : throw new StorageException(folder, StorageFault.Disk, "there is no such folder");
+    }
 
     /// <summary>Throws unless the files of a store in use reach the entry that it has flushed.</summary>
     internal static void RequireFlushed(string folder, long flushed, Func<string, long> readIndex)
@@ -60,15 +73,13 @@ public static unsafe class StoreProbe
     {
         try
         {
-            if (!File.Exists(Path.Combine(folder, "CURRENT")))
+            if (IsNew(folder))
             {
-                return HasTables(folder)
-                    ? throw new StorageException(folder, StorageFault.Corrupt, "its file CURRENT is missing")
-                    : default;
+                return default;
             }
 
             RocksLibrary.Initialize();
-            using var tuning = new DatabaseTuning(_options, OpenMode.ReadOnly);
+            using var tuning = new DatabaseTuning(Options, OpenMode.ReadOnly);
             if (!RocksFolder.FamiliesOf(folder, tuning.Store).Contains(MetaFamily))
             {
                 return default;

@@ -11,8 +11,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// <param name="stepBytes">About how much a step reads.</param>
 public sealed unsafe class StoreScrub(long stepBytes)
 {
-    private static readonly RowStoreOptions _options = new() { BlockCacheBytes = 1 << 20, MaximumOpenFiles = 32 };
-
     private int _family;
     private byte[] _next = [];
     private bool _bypassesPageCache = true;
@@ -46,7 +44,7 @@ public sealed unsafe class StoreScrub(long stepBytes)
 
     private RocksFolder Open(string folder)
     {
-        using var tuning = new DatabaseTuning(_options, OpenMode.ReadOnly);
+        using var tuning = new DatabaseTuning(StoreProbe.Options, OpenMode.ReadOnly);
         RocksApi.rocksdb_options_set_use_direct_reads(tuning.Store, _bypassesPageCache ? (byte)1 : (byte)0);
         string[] names = [.. RocksFolder.FamiliesOf(folder, tuning.Store).Order(StringComparer.Ordinal)];
         nint[] families = [.. names.Select(_ => tuning.For(Family.Meta))];

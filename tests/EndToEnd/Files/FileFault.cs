@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text.RegularExpressions;
 
 namespace RaftCluster.Tests.EndToEnd.Files;
 
@@ -20,40 +19,22 @@ internal enum FileFault
     Replaced,
 }
 
-/// <summary>Lists the kinds of files in a data directory, and injects faults into them.</summary>
-internal static partial class FileFaults
+/// <summary>Injects faults into files and directories.</summary>
+internal static class FileFaults
 {
-    public const string Root = ".";
-
-    /// <summary>One path of each kind, which is its relative path without numbers.</summary>
-    public static SortedDictionary<string, string> KindsIn(string data)
-    {
-        var kinds = new SortedDictionary<string, string>(StringComparer.Ordinal) { [Root] = data };
-
-        // The last one of a kind is kept: the largest table file, and the newest of the others.
-        var paths = Directory
-            .GetFileSystemEntries(data, "*", SearchOption.AllDirectories)
-            .OrderBy(path =>
-                Path.GetExtension(path) == ".sst" && new FileInfo(path) is { Exists: true } file ? file.Length : 0
-            )
-            .ThenBy(path => path, StringComparer.Ordinal);
-        foreach (var path in paths)
+    /// <summary>Whether the fault changes anything. <c>older</c> is an older copy of that kind, if any.</summary>
+    public static bool AppliesTo(this FileFault fault, string path, string? older) =>
+        fault switch
         {
-            kinds[
-                Number()
-                    .Replace(Path.GetRelativePath(data, path), "N")
-                    .Replace("store.N", "store", StringComparison.Ordinal)
-            ] = path;
-        }
+            FileFault.Missing or FileFault.Unreadable => true,
+            FileFault.OlderCopy when older is null => false,
+            _ when Directory.Exists(path) => fault is FileFault.Empty or FileFault.OlderCopy,
+            _ when new FileInfo(path).Length == 0 => false,
+            FileFault.OlderCopy => !File.ReadAllBytes(path).SequenceEqual(File.ReadAllBytes(older)),
+            _ => true,
+        };
 
-        return kinds;
-    }
-
-    public static bool AppliesTo(this FileFault fault, string path) =>
-        fault is FileFault.Missing or FileFault.Unreadable
-        || (Directory.Exists(path) ? fault is FileFault.Empty or FileFault.OlderCopy : new FileInfo(path).Length > 0);
-
-    /// <summary>Keeps the original as <c>saved</c>. <c>older</c> is an older copy of that kind, if any.</summary>
+    /// <summary>Keeps the original as <c>saved</c>.</summary>
     public static void Inject(this FileFault fault, string path, string? older, string saved)
     {
         if (Directory.Exists(path) || fault is FileFault.Missing or FileFault.Unreadable or FileFault.Replaced)
@@ -137,7 +118,4 @@ internal static partial class FileFaults
             Copy(source, path);
         }
     }
-
-    [GeneratedRegex("[0-9][0-9a-f]*")]
-    private static partial Regex Number();
 }

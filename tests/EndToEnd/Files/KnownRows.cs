@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Files;
@@ -5,12 +6,21 @@ namespace RaftCluster.Tests.EndToEnd.Files;
 /// <summary>The acknowledged rows of a cluster, in <c>kv</c> and in a leaderless table.</summary>
 internal sealed class KnownRows(KnownRows? earlier = null)
 {
-    private const string Table = "/v1/tables/carts";
+    public const string Table = "/v1/tables/carts";
+
+    /// <summary>A whole sweep would otherwise take hours if many cases stall.</summary>
+    public static readonly TimeSpan? Limit = new Search().Time is null ? null : TimeSpan.FromSeconds(40);
+
+    // It can't be compressed, so the rows that are read fill most of the largest table file.
+    private static readonly string _padding = new Random(1).GetHexString(20_000);
 
     // A node that can't serve says so only after this time. Reads that must succeed are repeated.
-    private static readonly (string, string) _shortWait = ("Raft-Wait", "1s");
+    private static readonly (string, string) _shortWait = ("Raft-Wait", "500ms");
 
-    private readonly List<string> _paths = [.. earlier?._paths ?? []];
+    private readonly HashSet<string> _paths = [.. earlier?._paths ?? []];
+    private Answer? _last;
+
+    public int LeaderlessRows => _paths.Count(path => path.StartsWith(Table, StringComparison.Ordinal));
 
     /// <summary>The revision of the last acknowledged write in <c>kv</c>.</summary>
     public long Revision { get; private set; } = earlier?.Revision ?? 0;
@@ -31,14 +41,24 @@ internal sealed class KnownRows(KnownRows? earlier = null)
         }
     }
 
+    /// <summary>A node's metrics by name; all are 0 if it has exited.</summary>
+    public static async Task<Func<string, double>> MetricsAsync(NodeProcess node)
+    {
+        var lines = ((await TrySendAsync(node, "/metrics"))?.Text ?? "").Split('\n');
+        return name =>
+            lines
+                .Where(line => line.StartsWith($"raftcluster_{name} ", StringComparison.Ordinal))
+                .Sum(line => double.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture));
+    }
+
     public Task WriteAsync(NodeProcess node, string key) =>
-        Eventually.HoldsAsync($"{node.Id} stores {key}", () => TryWriteAsync(node, key));
+        Eventually.HoldsAsync($"{node.Id} stores {key}", () => TryWriteAsync(node, key), ToString, Limit);
 
     public async Task<bool> TryWriteAsync(NodeProcess node, string key)
     {
         foreach (var path in (string[])[NodeClient.Row(key), $"{Table}/rows/{key}"])
         {
-            if (await TrySendAsync(node, path, ValueOf(path)) is not { Status: 200 or 201 } response)
+            if ((_last = await TrySendAsync(node, path, ValueOf(path))) is not { Status: 200 or 201 } response)
             {
                 return false;
             }
@@ -55,7 +75,7 @@ internal sealed class KnownRows(KnownRows? earlier = null)
     {
         foreach (var path in _paths)
         {
-            if (await TrySendAsync(node, path) is not { Status: < 500 } response)
+            if ((_last = await TrySendAsync(node, path)) is not { Status: < 500 } response)
             {
                 return false;
             }
@@ -73,8 +93,12 @@ internal sealed class KnownRows(KnownRows? earlier = null)
             {
                 Assert.True(node.IsUp, $"{node.Id} has exited");
                 return AreServedAsync(node);
-            }
+            },
+            ToString,
+            Limit
         );
 
-    private static string ValueOf(string path) => $$"""{"path":"{{path}}"}""";
+    public override string ToString() => $"the last response was {_last}";
+
+    private static string ValueOf(string path) => $$"""{"path":"{{path}}{{_padding}}"}""";
 }

@@ -1,5 +1,6 @@
 using RaftCluster.Node;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.EndToEnd.Files;
 
@@ -8,7 +9,8 @@ public sealed class LostFileTests : ClusterTests
 {
     private protected override int Count => 1;
 
-    private protected override string[] Options => SweptCluster.Options;
+    private protected override string[] Options =>
+        ["--snapshot-log", "1MiB", "--keep-log", "0", "--scrub-interval", "1s"];
 
     private NodeProcess Only => Cluster.Nodes[0];
 
@@ -48,15 +50,74 @@ public sealed class LostFileTests : ClusterTests
     public Task Subdirectory_that_takes_its_path_stays_unchanged(string name) =>
         ExchangeAsync(Path.Combine(Data, name));
 
-    [Fact, Essential]
-    public async Task Failed_start_leaves_all_rows_for_the_next_one()
+    [Theory, Long, InlineData("log/N.log"), InlineData("leaderless/log/N.log")]
+    public async Task Corrupt_log_is_replaced_so_a_crash_loses_no_later_write(string kind)
     {
-        var swept = new SweptCluster(Cluster, Victims.SingleNode);
-        await swept.PrepareAsync();
+        var rows = await WriteAsync();
+        var segment = FileKinds.In(Data)[kind];
 
-        Assert.Equal("exits", await swept.RunAsync("store/CURRENT", FileFault.Missing, isRunning: false));
-        Assert.Equal("exits", await swept.RunAsync("store/MANIFEST-N", FileFault.Truncated, isRunning: false));
-        Assert.Equal("exits", await swept.RunAsync("configuration", FileFault.OlderCopy, isRunning: false));
+        BitRot.Flip(segment, 10_000);
+
+        await Eventually.HoldsAsync("the segment is dropped", () => !File.Exists(segment));
+        await rows.WriteAsync(Only, "after");
+        await Cluster.RestartAllAsync();
+        await rows.RequireAsync(Only);
+    }
+
+    [Theory, Long]
+    [InlineData("store", "/v1/kv/new", KnownRows.Table + "/rows/new")]
+    [InlineData("leaderless/rows", KnownRows.Table + "/rows/new", "/v1/kv/new")]
+    public async Task Corrupt_store_rejects_its_writes_until_the_file_is_back(string store, string own, string other)
+    {
+        var rows = await WriteAsync();
+        var (file, saved) = (Path.Combine(Data, store, "CURRENT"), Path.Combine(Cluster.Folder, "saved"));
+
+        File.Move(file, saved);
+
+        await Only.SaysAsync("scrubbing has found");
+        var rejected = await Only.Client.SendAsync(HttpMethod.Put, own, "{}");
+        Assert.Equal(("too-few-copies", "not-applied"), (rejected.Code, rejected.Outcome));
+        Assert.InRange((await Only.Client.SendAsync(HttpMethod.Put, other, "{}")).Status, 200, 201);
+        await rows.RequireAsync(Only);
+        File.Move(saved, file);
+        await rows.WriteAsync(Only, "after");
+    }
+
+    [Fact, Long]
+    public async Task Node_without_its_leaderless_rows_starts_only_when_told_to()
+    {
+        await WriteAsync();
+        await Only.StopAsync();
+        FileFaults.Delete(Path.Combine(Data, "leaderless"));
+
+        Only.Start();
+
+        Assert.Equal(ExitCode.Corrupt, await Only.EndAsync());
+        Assert.Contains($"delete {Data}/leaderless.made", Only.Log.LastWords(), StringComparison.Ordinal);
+        File.Delete(Path.Combine(Data, "leaderless.made"));
+        Only.Start();
+        var rows = new KnownRows();
+        await rows.WriteAsync(Only, "after");
+        await rows.RequireAsync(Only);
+    }
+
+    [Theory, Long, InlineData(1, 200), InlineData(2, 404)]
+    public async Task Leaderless_table_after_a_skipped_entry_needs_its_revision(int revisions, int status)
+    {
+        await Only.Client.PutAsync("skipped", "1");
+        var entry = (await Only.ViewAsync())!.Applied;
+        await WriteAsync();
+        await Only.StopAsync();
+
+        await SweptCluster.RecoverAsync([Only], "--skip-entry", $"{entry}:{revisions}");
+
+        Only.Start();
+        await new KnownRows().WriteAsync(Only, "after");
+        Assert.Equal(404, (await Only.Client.GetAsync("skipped")).Status);
+        Assert.Equal(
+            status,
+            (await Only.Client.SendAsync(HttpMethod.Get, $"{KnownRows.Table}/rows/before", null)).Status
+        );
     }
 
     [Fact, Long]

@@ -1,247 +1,195 @@
-using System.Globalization;
-using System.Text.Json;
-using RaftCluster.Node;
+using RaftCluster.Chaos.Cluster;
+using RaftCluster.Node.Tools.Offline;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using NodeProcess = RaftCluster.Tests.EndToEnd.Cluster.NodeProcess;
 
 namespace RaftCluster.Tests.EndToEnd.Files;
 
-public enum Victims
+internal enum Victims
 {
-    SingleNode,
-    Follower,
-    Leader,
     AllNodes,
+    Leader,
+    Follower,
+    SingleNode,
 }
 
-/// <summary>Runs one file fault after another, each on a fresh copy of the same crashed cluster.</summary>
+/// <summary>A crashed cluster with every kind of file, of which each case gets a fresh copy.</summary>
 internal sealed class SweptCluster(TestCluster cluster, Victims affected)
 {
-    public static readonly string[] Options = ["--snapshot-log", "1MiB", "--keep-log", "0", "--scrub-interval", "1s"];
+    public static readonly string[] Aging = ["--snapshot-log", "1MiB", "--keep-log", "0"];
 
-    private readonly KnownRows _prepared = new();
-    private NodeProcess _leader = cluster.Nodes[0];
+    private const string Recipient = "age1x6uek99k6cs0gdygtf7dr6qvdkf94xduj7n6vwypt20z0kl3caas84zxlh";
 
-    public SortedDictionary<string, string> Kinds => FileFaults.KindsIn(CopyOf(_leader, "newer"));
+    public KnownRows Rows { get; } = new();
 
-    private bool HasIntactNodes => affected is Victims.Follower or Victims.Leader;
+    public TestCluster Cluster => cluster;
+
+    public NodeProcess[] Affected => affected == Victims.AllNodes ? [.. cluster.Nodes] : [First];
+
+    public NodeProcess First => cluster.Nodes[0];
+
+    private NodeProcess Leader => cluster.Nodes[affected == Victims.Follower ? 1 : 0];
+
+    private string Recipients => Path.Combine(cluster.Folder, "recipients");
+
+    public static string CopyOf(NodeProcess node, string name) => $"{node.Settings.Data}-{name}";
+
+    /// <summary>Runs <c>recover</c>, which must succeed.</summary>
+    public static async Task RecoverAsync(IEnumerable<NodeProcess> nodes, params string[] options)
+    {
+        using var said = new StringWriter();
+        var data = string.Join(',', nodes.Select(node => node.Settings.Data));
+        var code = await RecoverCommand.RunAsync(["--data", data, "--i-accept-data-loss", .. options], said, said);
+        Assert.True(code == 0, $"recover: {said}");
+    }
 
     /// <summary>Leaves two copies of each directory. In the newer one, some rows are only in the logs.</summary>
     public async Task PrepareAsync()
     {
-        await KnownRows.CreateTableAsync(_leader);
+        await File.WriteAllTextAsync(Recipients, Recipient);
+        await KnownRows.CreateTableAsync(First);
+        await Rows.WriteAsync(First, "first");
+        await RebuildOrRecoverAsync();
         await AgeAsync("older");
-        await StopAsync();
         Save("older");
-        await StartAsync();
+        cluster.Nodes.ToList().ForEach(node => node.StartWith(Aging));
         await AgeAsync("newer");
+
+        Start(scrubs: false);
+        await cluster.ReadyAsync();
+        await ElectAsync();
+        await FillAsync(NodeClient.Row("filler"), count: 3);
+        await Rows.WriteAsync(First, "logged");
+        await cluster.SameStateAsync(Rows.Revision);
+        await Eventually.HoldsAsync(
+            "a backup is stored",
+            () => File.Exists(Path.Combine(First.Settings.Data, "backup-recipients.sha256"))
+        );
+        if (affected == Victims.Follower)
+        {
+            Assert.Equal(200, (await First.Client.SendAsync(HttpMethod.Post, "/v1/cluster/drain", null)).Status);
+        }
+
         await TestCluster.KillAsync(cluster.Nodes);
         Save("newer");
     }
 
-    /// <returns>What the affected nodes did.</returns>
-    public async Task<string> RunAsync(string kind, FileFault fault, bool isRunning)
+    /// <summary>Starts the nodes that do not run. They no longer truncate their logs.</summary>
+    public void Start(bool scrubs)
     {
-        await ResetAsync();
-        var rows = new KnownRows(_prepared);
-        if (isRunning)
+        foreach (var node in cluster.Nodes.Where(node => !node.IsUp))
         {
-            await StartAsync();
-            await rows.WriteAsync(_leader, "before");
+            var backups = Path.Combine(node.Settings.Data, "backups");
+            node.StartWith([
+                .. "--snapshot-log 4MiB --election-timeout 1s --heartbeat-interval 250ms".Split(' '),
+                .. scrubs && Affected.Contains(node) ? ["--scrub-interval", "1s"] : (string[])[],
+                .. node == First ? ["--backup-folder", backups, "--backup-recipients", Recipients] : (string[])[],
+            ]);
         }
-
-        NodeProcess[] victims = affected switch
-        {
-            Victims.Follower => [cluster.Others(_leader).First()],
-            Victims.Leader => [_leader],
-            _ => [.. cluster.Nodes],
-        };
-        var paths = victims.ToDictionary(node => node, node => Inject(node, kind, fault));
-        if (isRunning)
-        {
-            await UseAsync(victims, rows);
-        }
-
-        // No node can tell this from a first start, or from a snapshot of its disk.
-        var isUndetectable = !HasIntactNodes && kind == FileFaults.Root && fault != FileFault.Unreadable;
-        var outcome = isUndetectable ? "exits" : await RestartAsync(victims, rows);
-        var hasFailed = outcome == "exits" || (outcome != "serves" && affected == Victims.SingleNode);
-        if (hasFailed && !HasIntactNodes && (!isRunning || isUndetectable))
-        {
-            await StopAsync();
-            foreach (var (node, path) in paths.Where(one => one.Value is not null))
-            {
-                FileFaults.Delete(path!);
-                Directory.Move(CopyOf(node, "saved"), path!);
-            }
-
-            cluster.StartAll();
-            await rows.RequireAsync(victims[0]);
-        }
-
-        return outcome;
     }
 
-    private static string CopyOf(NodeProcess node, string name) => $"{node.Settings.Data}-{name}";
+    /// <summary>Gives the affected node its role.</summary>
+    public Task ElectAsync() =>
+        Eventually.HoldsAsync(
+            $"{Leader.Id} leads",
+            async () =>
+                await cluster.LeaderAsync() is var now
+                && (
+                    now == Leader
+                    || await now.Client.SendAsync(HttpMethod.Post, "/v1/cluster/leader", $$"""{"to":"{{Leader.Id}}"}""")
+                        is { Status: 200 }
+                )
+        );
 
-    private static string? Inject(NodeProcess node, string kind, FileFault fault)
+    public Task KillAsync() => Task.WhenAll(cluster.Nodes.Select(node => EndAsync(node, node.SendKill)));
+
+    public static Task StopAsync(IEnumerable<NodeProcess> nodes) =>
+        Task.WhenAll(nodes.Select(node => EndAsync(node, () => Signals.Send(node.ProcessId, Signal.Terminate))));
+
+    public async Task ResetAsync()
     {
-        // Otherwise the node could repair or remove the file halfway through.
-        var isRunning = node.IsUp;
-        if (isRunning)
+        await KillAsync();
+        foreach (var node in cluster.Nodes)
         {
-            node.Pause();
+            Array.ForEach([node.Settings.Data, CopyOf(node, "saved")], FileFaults.Delete);
+            Directory.CreateDirectory(CopyOf(node, "saved"));
+            FileFaults.Copy(CopyOf(node, "newer"), node.Settings.Data);
+        }
+    }
+
+    private static async Task EndAsync(NodeProcess node, Action signal)
+    {
+        // It may exit by itself at any moment.
+        _ = node.IsUp ? Record.Exception(signal) : null;
+        await node.EndAsync();
+    }
+
+    /// <summary>Both leave kinds of files that other nodes lack.</summary>
+    private async Task RebuildOrRecoverAsync()
+    {
+        await StopAsync([First]);
+        if (affected == Victims.SingleNode)
+        {
+            await RecoverAsync([First]);
         }
 
-        var path = FileFaults.KindsIn(node.Settings.Data).GetValueOrDefault(kind);
-        path = path is not null && fault.AppliesTo(path) ? path : null;
-        if (path is not null)
+        First.StartWith(affected == Victims.SingleNode ? Aging : [.. Aging, "--rebuild"]);
+        await First.ReadyAsync();
+        if (affected == Victims.SingleNode)
         {
-            fault.Inject(
-                path,
-                FileFaults.KindsIn(CopyOf(node, "older")).GetValueOrDefault(kind),
-                CopyOf(node, "saved")
+            // The leaderless log is truncated at 32 MiB. From then on, only the rows have the first writes.
+            await FillAsync($"{KnownRows.Table}/rows/filler", count: 85);
+            Assert.True(
+                (await First.Client.SendAsync(HttpMethod.Delete, $"{KnownRows.Table}/rows/filler", null)).Status < 300
             );
         }
-
-        if (isRunning)
-        {
-            node.Resume();
-        }
-
-        return path;
     }
 
-    private static async Task<double> MetricAsync(NodeProcess node, string name) =>
-        ((await KnownRows.TrySendAsync(node, "/metrics"))?.Text ?? "")
-            .Split('\n')
-            .Where(line => line.StartsWith($"raftcluster_{name} ", StringComparison.Ordinal))
-            .Sum(line => double.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture));
-
-    private static async Task CheckExitAsync(NodeProcess node)
-    {
-        var code = await node.EndAsync();
-        Assert.True(
-            code is ExitCode.Ok or ExitCode.DataFolder or ExitCode.Disk or ExitCode.Corrupt,
-            $"exit code {code}"
-        );
-        Assert.DoesNotContain(node.Log.Errors, line => line.Contains("/proc/self/fd", StringComparison.Ordinal));
-        Assert.True(
-            code == ExitCode.Ok || node.Log.Errors[^1].Contains(node.Settings.Data, StringComparison.Ordinal),
-            "its last line names no file"
-        );
-    }
-
-    /// <summary>Writes, waits for a pass of scrubbing, takes a backup, and stops all nodes.</summary>
-    private async Task UseAsync(NodeProcess[] victims, KnownRows rows)
-    {
-        const string Scrubbed = "scrub_last_success_timestamp_seconds";
-        var node = victims[0];
-        await (
-            HasIntactNodes ? rows.WriteAsync(cluster.Others(node).First(), "after") : rows.TryWriteAsync(node, "after")
-        );
-
-        // The first pass that ends may have begun before the fault.
-        var passes = new HashSet<double>();
-        await Eventually.HoldsAsync(
-            "scrubbing ends",
-            async () =>
-                !node.IsUp
-                || await MetricAsync(node, "scrub_damaged") > 0
-                || (passes.Add(await MetricAsync(node, Scrubbed)) && passes.Count > 2)
-        );
-        if (
-            node.IsUp
-            && await RaftctlRun.OfAsync([node], "backup", "save", CopyOf(node, "backup"), "--json", "--timeout", "3s")
-                is { ExitCode: 0 } saved
-        )
-        {
-            using var report = JsonDocument.Parse(saved.Out);
-            Assert.True(report.RootElement.GetProperty("revision").GetInt64() >= rows.Revision, "the backup is old");
-            (await RaftctlRun.OfAsync([node], "backup", "verify", CopyOf(node, "backup"))).Succeeds();
-        }
-
-        await StopAsync();
-        await Task.WhenAll(victims.Select(CheckExitAsync));
-    }
-
-    private async Task<string> RestartAsync(NodeProcess[] victims, KnownRows rows)
-    {
-        cluster.StartAll();
-        await Task.WhenAll(cluster.Nodes.Except(victims).Select(rows.RequireAsync));
-        return await Eventually.HasAsync(
-            "the node serves, exits or says what it lacks",
-            async () =>
-            {
-                if (Array.Find(victims, node => !node.IsUp) is { } exited)
-                {
-                    await CheckExitAsync(exited);
-                    return "exits";
-                }
-
-                if (await rows.AreServedAsync(victims[0]))
-                {
-                    return "serves";
-                }
-
-                return !HasIntactNodes && await NeedsRecoveryAsync(victims[0]) ? "needs a recovery" : null;
-            }
-        );
-    }
-
-    private static async Task<bool> NeedsRecoveryAsync(NodeProcess node) =>
-        (await KnownRows.TrySendAsync(node, "/readyz"))?.Text.Contains("rebuilding", StringComparison.Ordinal) == true
-        || await MetricAsync(node, "leaderless_incomplete_tables") > 0;
-
-    /// <summary>Changes the members, and has all nodes truncate their logs.</summary>
+    /// <summary>Changes the members, has all nodes truncate their logs, and stops them.</summary>
     private async Task AgeAsync(string name)
     {
-        await _prepared.WriteAsync(_leader, $"{name}-flushed");
+        await cluster.ReadyAsync();
+        await Rows.WriteAsync(First, name);
         var absent = TestCluster.NewSettings(name, data: "", []);
         var member = $$"""{"id":"{{name}}","url":"{{absent.Url}}","peer":"{{absent.Peer}}"}""";
-        Assert.Equal(201, (await _leader.Client.SendAsync(HttpMethod.Post, "/v1/members", member)).Status);
-        await TestCluster.RemoveMemberAsync(_leader.Client, $"{name}?dead=true");
-        var index = (await _leader.ViewAsync())!.Applied;
-        var random = new Random(1);
-        for (var part = 0; part < 4; part++)
-        {
-            Assert.Equal(201, (await _leader.Client.PutAsync($"{name}{part}", random.GetHexString(600_000))).Status);
-        }
-
+        await Eventually.HoldsAsync(
+            "a member is added",
+            async () =>
+                await First.Client.SendAsync(HttpMethod.Post, "/v1/members", member)
+                    is { Status: < 300 }
+                        or { Code: "member-exists" }
+        );
+        await TestCluster.RemoveMemberAsync(First.Client, $"{name}?dead=true");
+        var index = (await First.ViewAsync())!.Applied;
+        await FillAsync(NodeClient.Row("filler"), count: 6);
         foreach (var node in cluster.Nodes)
         {
             await Eventually.HoldsAsync(
                 "the log is truncated",
-                async () => await MetricAsync(node, "log_first_index") > index
+                async () => (await KnownRows.MetricsAsync(node))("log_first_index") > index
             );
         }
 
-        await _prepared.WriteAsync(_leader, $"{name}-logged");
+        await StopAsync(cluster.Nodes);
     }
 
-    private async Task StartAsync()
+    private async Task FillAsync(string path, int count)
     {
-        cluster.StartAll();
-        await cluster.ReadyAsync();
-        _leader = await cluster.LeaderAsync();
+        var value = $$"""{"text":"{{new string('x', 400_000)}}"}""";
+        for (var written = 0; written < count; written++)
+        {
+            await Eventually.HoldsAsync(
+                "the log grows",
+                async () => (await First.Client.SendAsync(HttpMethod.Put, path, value)).Status < 300
+            );
+        }
     }
-
-    private async Task StopAsync() => await Task.WhenAll(cluster.Awake.ToList().Select(node => node.StopAsync()));
 
     private void Save(string name)
     {
         foreach (var node in cluster.Nodes)
         {
             FileFaults.Copy(node.Settings.Data, CopyOf(node, name));
-        }
-    }
-
-    private async Task ResetAsync()
-    {
-        await TestCluster.KillAsync([.. cluster.Nodes.Where(node => node.IsUp)]);
-        foreach (var node in cluster.Nodes)
-        {
-            Array.ForEach([node.Settings.Data, CopyOf(node, "saved"), CopyOf(node, "backup")], FileFaults.Delete);
-            FileFaults.Copy(CopyOf(node, "newer"), node.Settings.Data);
         }
     }
 }

@@ -15,6 +15,7 @@ public sealed class DataFolder : IDisposable
     private const string LockName = "lock";
     private const string PidFileName = "pid";
     private const string LogName = "log";
+    private const string Remedy = "Put the file back, or see docs/operate/damage.md";
 
     internal const string IdentityName = "identity.json";
 
@@ -87,7 +88,7 @@ public sealed class DataFolder : IDisposable
         catch (Exception unusable)
             when (unusable is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            return Fault(path, $"can't be used: {OneLine.Of(unusable)}");
+            return Unusable(path, unusable);
         }
         finally
         {
@@ -127,12 +128,18 @@ public sealed class DataFolder : IDisposable
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
         {
-            return Fault(Path, $"can't be used: {OneLine.Of(unusable)}");
+            return Unusable(Path, unusable);
         }
     }
 
     /// <summary>Writes the identity file again if it has changed since the claim, and returns whether it did.</summary>
-    internal bool RestoreIdentity() => SmallFile.Restore(LocalDisk.Instance, PathOf(IdentityName), _identityFile);
+    internal bool RestoreIdentity()
+    {
+        // The file of an earlier release gets its checksum here, once the node has started with it.
+        var claimed = _identityFile;
+        _identityFile = NodeIdentity.WithChecksum(claimed);
+        return SmallFile.Restore(LocalDisk.Instance, PathOf(IdentityName), _identityFile) && claimed == _identityFile;
+    }
 
     /// <summary>Where the recovery that began an epoch keeps the files that it has changed.</summary>
     internal static string OriginalsOf(string path, int epoch) =>
@@ -232,12 +239,12 @@ public sealed class DataFolder : IDisposable
         if (!File.Exists(file))
         {
             return Directory.Exists(System.IO.Path.Combine(path, LogName))
-                ? Fault(path, $"holds a log but no {IdentityName}: its owner is unknown")
+                ? Fault(path, $"holds a log but no {IdentityName}: its owner is unknown. {Remedy}")
                 : null;
         }
 
         identity = NodeIdentity.Read(File.ReadAllBytes(file));
-        return identity?.IsMalformed() != false ? Fault(path, $"has a damaged {IdentityName}") : null;
+        return identity?.IsMalformed() != false ? Fault(path, $"has a damaged {IdentityName}. {Remedy}") : null;
     }
 
     /// <returns>Null when another process holds it.</returns>
@@ -283,6 +290,9 @@ public sealed class DataFolder : IDisposable
             return "another process";
         }
     }
+
+    private static StartFault Unusable(string path, Exception cause) =>
+        Fault(path, $"can't be used: {OneLine.Of(cause)}. Fix that, and start the node again");
 
     private static StartFault Fault(string path, string what) =>
         new(ExitCode.DataFolder, $"data folder {PinnedDirectory.Describe(path)} {what}");

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.IO.Hashing;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus;
@@ -105,11 +107,29 @@ public sealed record NodeIdentity
         return isMalformed && Format == CurrentFormat;
     }
 
-    internal byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, IdentityJson.Default.NodeIdentity);
+    internal byte[] ToJson() =>
+        WithChecksum(JsonSerializer.SerializeToUtf8Bytes(this, IdentityJson.Default.NodeIdentity));
 
-    /// <returns>Null when it is not an identity.</returns>
+    /// <summary>Appends a checksum, unless there is one. It also covers the fields of later releases.</summary>
+    internal static byte[] WithChecksum(byte[] json)
+    {
+        if (json.AsSpan().IndexOf(ChecksumField) >= 0)
+        {
+            return json;
+        }
+
+        byte[] fields = [.. json.AsSpan(0, json.AsSpan().LastIndexOf((byte)'}')).TrimEnd("\r\n "u8), .. ",\n  "u8];
+        return [.. fields, .. ChecksumOf(fields), .. "\n}"u8];
+    }
+
+    /// <returns>Null when it is not an identity, or does not match its checksum.</returns>
     internal static NodeIdentity? Read(ReadOnlySpan<byte> json)
     {
+        if (json.IndexOf(ChecksumField) is >= 0 and var at && !json[at..].StartsWith(ChecksumOf(json[..at])))
+        {
+            return null;
+        }
+
         try
         {
             return JsonSerializer.Deserialize(json, IdentityJson.Default.NodeIdentity);
@@ -119,6 +139,11 @@ public sealed record NodeIdentity
             return null;
         }
     }
+
+    private static ReadOnlySpan<byte> ChecksumField => "\"checksum\": "u8;
+
+    private static byte[] ChecksumOf(ReadOnlySpan<byte> fields) =>
+        [.. ChecksumField, .. Encoding.ASCII.GetBytes($"\"{XxHash3.HashToUInt64(fields):x16}\"")];
 }
 
 [JsonSourceGenerationOptions(

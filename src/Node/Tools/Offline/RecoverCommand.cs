@@ -207,7 +207,8 @@ internal static class RecoverCommand
 
         foreach (var table in trial.EmptiedTables)
         {
-            yield return $"the leaderless table {table} was created after a skipped entry, and will be empty";
+            yield return $"the leaderless table {table} will be empty, because the revision that created it may have "
+                + $"shifted. To try another number of revisions, use {Skip} ENTRY:COUNT";
         }
     }
 

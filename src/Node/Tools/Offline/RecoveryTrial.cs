@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.StateMachine;
@@ -45,7 +46,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     /// <summary>The revision after the last entry.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>The last revision that is the same as in the old cluster.</summary>
+    /// <summary>Up to this revision, the leaderless tables are those of the old cluster.</summary>
     public long Fork { get; private set; }
 
     /// <summary>The leaderless tables created after <see cref="Fork"/>, whose replicas are not used.</summary>
@@ -172,7 +173,16 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         using var view = rows.Read();
         (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
         Fork = skips.All(index => index > rows.Applied.Index) ? Revision : Fork;
-        EmptiedTables = [.. new TableRouter(rows).Leaderless.Where(one => one.Created > Fork).Select(one => one.Name)];
+        var later = new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).ToList();
+        if (later.Count > 0 && rows.Applied.Index == Chosen.Last.Index)
+        {
+            // A replica knows a table by the revision that created it. If the nodes have served exactly these, no
+            // number has shifted, and no table can get the rows of another.
+            var served = sources.SelectMany(folder => new ServedTables(folder.Path).After(Fork)).ToHashSet();
+            Fork = served.SetEquals(later.Select(table => table.Created)) ? served.Max() : Fork;
+        }
+
+        EmptiedTables = [.. later.Where(table => table.Created > Fork).Select(table => table.Name)];
     }
 
     /// <summary>Applies the log up to an entry, and sets <see cref="Rejection"/> if that is not possible.</summary>

@@ -9,6 +9,8 @@ namespace RaftCluster.Tests.Node.Platform.Configuration;
 
 public sealed class DataFolderTests : IDisposable
 {
+    private const string Remedy = "Put the file back, or see docs/operate/damage.md";
+
     private readonly TemporaryFolder _temporary = new();
 
     private string Data => Path.Combine(_temporary.Path, "made", "deep");
@@ -81,7 +83,8 @@ public sealed class DataFolderTests : IDisposable
               "members": [
                 "n1=http://127.0.0.1:1/127.0.0.1:2"
               ],
-              "madeWith": 9
+              "madeWith": 9,
+              "checksum": "5df94f89123eccce"
             }
             """,
             File.ReadAllText(Path.Combine(Data, "identity.json"))
@@ -162,7 +165,39 @@ public sealed class DataFolderTests : IDisposable
         Open(Identity());
         File.WriteAllText(Path.Combine(Data, "identity.json"), json);
 
-        AssertRefused("has a damaged identity.json", Identity());
+        AssertRefused($"has a damaged identity.json. {Remedy}", Identity());
+    }
+
+    [Fact]
+    public void No_flipped_bit_gives_another_identity()
+    {
+        var valid = Identity().ToJson();
+        for (var bit = 0; bit < valid.Length * 8; bit++)
+        {
+            byte[] flipped = [.. valid];
+            flipped[bit / 8] ^= (byte)(1 << (bit % 8));
+
+            Assert.Equal(valid, NodeIdentity.Read(flipped)?.ToJson() ?? valid);
+        }
+    }
+
+    [Fact]
+    public void Identity_of_an_earlier_release_gets_a_checksum()
+    {
+        Open(Identity());
+        var file = Path.Combine(Data, "identity.json");
+        var valid = File.ReadAllText(file);
+        File.WriteAllText(file, valid[..valid.LastIndexOf(',')] + "\n}");
+        Assert.Null(DataFolder.Open(Data, out var folder));
+        using (folder)
+        {
+            Assert.Null(folder!.Claim(Identity(), SpecifiedOptions.All));
+            Assert.False(folder.RestoreIdentity());
+        }
+
+        Assert.Equal(valid, File.ReadAllText(file));
+        File.WriteAllText(file, valid.Replace("04d", "04e", StringComparison.Ordinal));
+        AssertRefused($"has a damaged identity.json. {Remedy}", Identity());
     }
 
     [Fact]
@@ -178,7 +213,7 @@ public sealed class DataFolderTests : IDisposable
     {
         Directory.CreateDirectory(Path.Combine(Data, "log"));
 
-        AssertRefused("holds a log but no identity.json: its owner is unknown", Identity());
+        AssertRefused($"holds a log but no identity.json: its owner is unknown. {Remedy}", Identity());
     }
 
     [Fact]

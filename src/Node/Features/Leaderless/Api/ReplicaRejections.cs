@@ -188,6 +188,7 @@ internal static class ReplicaRejections
                     + "Resolve the row's conflict, or spread it over more rows",
                 "body"
             ),
+            RowOutcome.Corrupt(var why) => new Problem(ProblemCode.TooFewCopies, why),
             RowOutcome.DiskLow => new Problem(
                 ProblemCode.DiskFull,
                 "this node's disk is below its reserve (--disk-reserve); nothing was done. "

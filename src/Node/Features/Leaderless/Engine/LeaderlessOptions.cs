@@ -61,6 +61,9 @@ internal sealed record LeaderlessOptions(string Node, string Data)
 
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
+    /// <summary>Returns why writes are rejected, if the only replica is corrupt.</summary>
+    public Func<string?> Corruption { get; init; } = static () => null;
+
     /// <summary>Whether a low disk still has space for the repairs that reads wait for.</summary>
     public Func<bool> HasSpaceForRepairs { get; init; } = static () => true;
 

@@ -43,6 +43,7 @@ internal sealed partial class LeaderlessRows
         services.RejectIfDropped(table)
         ?? RejectSuperseded(records, options)
         ?? RejectIfReadQuorumIsMissing(write, records, options)
+        ?? RejectIfCorrupt()
         ?? RejectIfDiskLow(write.Request)
         ?? RejectIfAbandoned(write.Request)
         ?? RejectUnsafeRetry(write, row, records)
@@ -74,6 +75,8 @@ internal sealed partial class LeaderlessRows
     /// </summary>
     private RowOutcome.RetryRejected RejectRetry(TableDefinition table, RetryInfo retry, RowVersions row) =>
         new(IsOvertaken: table.Conflicts == ConflictRule.Newest && retry.IsCertainlyOvertaken(row, services.Clock.Now));
+
+    private RowOutcome.Corrupt? RejectIfCorrupt() => services.Options.Corruption() is { } why ? new(why) : null;
 
     /// <summary>A low disk accepts only deletes, which free space.</summary>
     private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>

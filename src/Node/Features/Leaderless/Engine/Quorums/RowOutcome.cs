@@ -145,4 +145,7 @@ internal abstract record RowOutcome
 
     /// <summary>This node's disk is below its reserve. Nothing was done.</summary>
     public sealed record DiskLow : RowOutcome;
+
+    /// <summary>The only replica is corrupt. Nothing was done.</summary>
+    public sealed record Corrupt(string Why) : RowOutcome;
 }

@@ -1,4 +1,8 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -23,6 +27,29 @@ internal sealed partial class LocalReplicaManager
     /// knows none.
     /// </summary>
     private const string RolledBackName = "set-back";
+
+    /// <summary>Why the only voter must not start: it has lost a directory that no other node can refill.</summary>
+    public static string? FindLossOfOnlyReplica(string data, IReplicaNodes nodes, IStateMachine store)
+    {
+        var folder = Path.Combine(data, LocalReplica.FolderName);
+        var (log, rows) = ReplicaFiles.FoldersIn(folder);
+        if (nodes.Current is not { Nodes.Length: 1, LocalIndex: 0 } || Path.Exists(log) || Path.Exists(rows))
+        {
+            return null;
+        }
+
+        // The list also has dropped tables, and after a crash some that only the Raft log defines.
+        var served = new ServedTables(data);
+        var hadRows =
+            served.After(store.Applied.Revision).Count > 0
+            || new TableRouter(store).Leaderless.Any(table => served.Has(table.Created));
+        return hadRows && served.HasHistory(nodes.HistoryId)
+            ? PinnedDirectory.Describe(
+                $"{folder} is missing or empty, and had the only replica of the leaderless tables. "
+                    + $"To continue without their rows, delete {folder}.made"
+            )
+            : null;
+    }
 
     /// <summary>
     /// Ends the node, so that its next start sets the folder aside and the others refill a new one. It is also called
@@ -107,7 +134,8 @@ internal sealed partial class LocalReplicaManager
     /// </summary>
     private void Fail(StorageException failed)
     {
-        if (failed.Fault == StorageFault.Corrupt)
+        // The mark would keep a single node from starting after its file was put back.
+        if (failed.Fault == StorageFault.Corrupt && nodes.Current.Nodes.Length != 1)
         {
             SmallFile.Replace(
                 LocalDisk.Instance,
@@ -116,7 +144,7 @@ internal sealed partial class LocalReplicaManager
             );
             if (nodes.Current.Nodes.Length > 1)
             {
-                SelfRestart.NextStartHeals();
+                FailStop.Now(ExitCode.Corrupt, NodeStorage.Healed(failed.Message));
             }
         }
 

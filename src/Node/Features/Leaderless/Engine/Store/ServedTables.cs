@@ -20,6 +20,15 @@ internal sealed class ServedTables(string dataFolder)
     /// <summary>Whether a table is listed. Its id is the revision that created it.</summary>
     public bool Has(long table) => WithLines(lines => lines.Contains(LineOfTable(table)));
 
+    /// <summary>The listed tables that were created after a revision.</summary>
+    public List<long> After(long revision) =>
+        WithLines(lines =>
+            lines
+                .Select(line => long.TryParse(line, CultureInfo.InvariantCulture, out var table) ? table : 0)
+                .Where(table => table > revision)
+                .ToList()
+        );
+
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
     public void Add(IEnumerable<long> tables) => Change(lines => lines.UnionWith(tables.Select(LineOfTable)));
 
@@ -58,7 +67,7 @@ internal sealed class ServedTables(string dataFolder)
         string.Create(CultureInfo.InvariantCulture, $"history {history:x16}");
 
     /// <summary>Runs an action on the lines under the lock. The file is read on first use.</summary>
-    private bool WithLines(Func<HashSet<string>, bool> act)
+    private T WithLines<T>(Func<HashSet<string>, T> act)
     {
         lock (_gate)
         {
