@@ -202,7 +202,7 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
         var (rebuilding, refilling) = (Failing("rebuilt"), Failing("copies"));
         return checks.Contains(null) ? null
             : rebuilding > 1 ? NeedsRecovery
-            : refilling > 1 ? NeedsMerge
+            : refilling > 1 && swept.Affected.All(HasLostReplica) ? NeedsMerge
             : rebuilding + refilling == 0 && await _rows.AreServedAsync(swept.First) ? Serves
             : null;
 
@@ -210,9 +210,15 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
             checks.Count(one => one?.Text.Contains($"[-]{check}:", StringComparison.Ordinal) == true);
     }
 
+    // The check "copies" also fails for a moment at each start, until the replica is open.
+    private bool HasLostReplica(NodeProcess node) =>
+        kinds is ["leaderless"] || Directory.GetDirectories(node.Settings.Data, "leaderless.damaged-*").Length > 0;
+
     /// <summary>Puts the file back, and does what the manual says.</summary>
     private async Task RepairAsync(string outcome)
     {
+        // Until then, a read may fail, but must not be wrong.
+        _ = await _rows.AreServedAsync(swept.First);
         await (Intact is [] ? swept.KillAsync() : Task.CompletedTask);
         foreach (var (node, path, saved) in _injected)
         {

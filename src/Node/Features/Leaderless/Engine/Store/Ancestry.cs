@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -117,6 +118,10 @@ internal sealed record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestor
         {
             // It is missing or damaged. The other nodes send theirs in every frame.
             return null;
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            throw new StorageException(dataFolder, StorageFault.Disk, failed.Message, failed);
         }
     }
 
