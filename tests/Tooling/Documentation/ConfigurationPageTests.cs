@@ -135,6 +135,7 @@ public sealed partial class ConfigurationPageTests
                 SpecifiedValues = [],
                 Specified = SpecifiedOptions.All,
                 Members = [],
+                Join = [],
                 SpecifiedMembers = null,
                 SpecifiedAddresses = [],
                 SnapshotBurst = 0,
