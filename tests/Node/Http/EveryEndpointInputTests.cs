@@ -70,6 +70,7 @@ public sealed partial class EveryEndpointInputTests
         ["query resume"] = ["", "x", "0/kv/a", "5/kv"],
         ["query leaderless"] = ["maybe"],
         ["query sites"] = ["maybe"],
+        ["query strict"] = ["maybe"],
         ["query verbose"] = ["maybe"],
         ["query reports"] = ["maybe"],
         ["query local"] = ["maybe"],
