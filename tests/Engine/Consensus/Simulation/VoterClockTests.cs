@@ -11,6 +11,22 @@ public sealed class VoterClockTests
     [Fact]
     public void Every_node_keeps_the_time_of_most_voters() => Assert.Empty(Violations());
 
+    [Fact, Long]
+    public async Task Real_leader_ignores_the_clocks_of_its_learners()
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        cluster.Time = new TwoDaysAhead();
+        await cluster.JoinAsync("n2", Promotion.Never, TestContext.Current.CancellationToken);
+        await cluster.JoinAsync("n3", Promotion.Never, TestContext.Current.CancellationToken);
+
+        await Eventually.HoldsAsync(
+            "the leader has heard both",
+            () => Task.FromResult(cluster["n1"].Status.Members.All(member => member.MatchIndex > 0))
+        );
+
+        Assert.InRange(cluster["n1"].Clock.Error.TotalDays, -1, 1);
+    }
+
     internal static IEnumerable<string> Violations() => Enumerable.Range(1, 40).Select(Run).OfType<string>();
 
     private static string? Run(int seed)
@@ -57,5 +73,10 @@ public sealed class VoterClockTests
                 IsVoter = name => History.NumberOf(name) < voters,
                 LocalVotes = () => node < voters,
             };
+    }
+
+    private sealed class TwoDaysAhead : TimeProvider
+    {
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(2);
     }
 }
