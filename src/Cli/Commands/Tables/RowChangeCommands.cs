@@ -160,19 +160,8 @@ internal static class RowChangeCommands
                         new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) },
                         context.Parsed
                     );
-                    var local = new ReadOptions { Consistency = Consistency.Local };
-                    var mayHaveLeader =
-                        withLeader is not null && options is { TimeToLive: null, W: null, Sloppy: null };
 
                     // Only the request for a table with a leader can be retried after a broken connection.
-                    if (
-                        mayHaveLeader
-                        && await client.Tables.GetAsync(rows.Name, local, context.Cancellation) is { Leaderless: null }
-                    )
-                    {
-                        return await withLeader!(context, client, rows[name]);
-                    }
-
                     if (
                         withLeader is not null
                         && options is { TimeToLive: null, W: null, Sloppy: null }
