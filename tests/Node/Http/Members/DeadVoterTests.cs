@@ -9,6 +9,7 @@ public sealed class DeadVoterTests
     [Theory]
     [InlineData("{}", "n1 voter, n2 voter, n4 voter", "remove")]
     [InlineData("{'w':1}", "n1 voter, n2 voter, n3 learner, n4 voter", "demote")]
+    [InlineData("{'sloppy':true}", "n1 voter, n2 voter, n3 learner, n4 voter", "demote")]
     [InlineData("{'n':1,'partitions':8}", "n1 voter, n2 voter, n3 learner, n4 voter", "demote")]
     public async Task Dead_voter_is_replaced_and_stays_only_for_a_last_copy(string table, string expected, string step)
     {
@@ -27,6 +28,12 @@ public sealed class DeadVoterTests
         await n1.UntilAsync("GET /v1/members", list => RolesIn(list) == "n1 voter, n2 voter, n3 voter");
         await n1.DoAsync($"PUT /v1/tables/t {{'leaderless':{table}}}");
         await n3.DoAsync("PUT /v1/tables/t/rows/a?w=all {}");
+        foreach (var weak in new[] { "w=1", "sloppy=true" })
+        {
+            var written = await n1.UntilAsync($"PUT /v1/tables/t/rows/a?{weak} {{}}", answer => answer.Status < 500);
+            Assert.Equal(step == "remove", written.Status == 400);
+        }
+
         await n3.StopAsync();
 
         await using var n4 = new HostedNode(faults: null, members[3], joining);

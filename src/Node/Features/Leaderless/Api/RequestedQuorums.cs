@@ -103,6 +103,22 @@ internal static class RequestedQuorums
             return Problem.Malformed("r", "r is how many replicas must respond to a read; for a write, use w");
         }
 
+        // The leader tells from the table's definition whether a dead voter may have the last copy of a row.
+        if (
+            request.Node.Options.ReplaceDeadVoters is not null
+            && rowOptions.FewestCopiesIn(table) is { } copies
+            && copies <= ReplicasOf(request, table) / 2
+            && copies < (new RowOptions().FewestCopiesIn(table) ?? int.MaxValue)
+        )
+        {
+            var option = replicas?.Sloppy is true ? "sloppy" : "w";
+            return Problem.Malformed(
+                option,
+                "with --replace-dead-voters, only a table's definition can allow writes to less than a majority: "
+                    + $"set {option} there; nothing was done"
+            );
+        }
+
         return null;
     }
 

@@ -44,7 +44,7 @@ internal sealed class LeavingGate(
         // With a small w, the unreachable members alone may have acknowledged a write.
         var needing =
             services.Tables.Leaderless.FirstOrDefault(table =>
-                table.Definition.Leaderless!.W is > 0 and var w && w <= unreachable.Count
+                new RowOptions().FewestCopiesIn(table) <= unreachable.Count
             )
             ?? services.Tables.Placed.FirstOrDefault(table => RejectIfRowsWouldBeLost(table, node, others) is not null);
         return needing?.Name;

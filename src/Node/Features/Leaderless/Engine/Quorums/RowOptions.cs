@@ -46,6 +46,15 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         return W > replicas || R > replicas ? new RowOutcome.QuorumTooLarge(W > replicas ? "w" : "r", replicas) : null;
     }
 
+    /// <summary>The fewest replicas that can acknowledge such a write; null for a majority or all.</summary>
+    public int? FewestCopiesIn(Table table) =>
+        WithDefaultsOf(table) switch
+        {
+            { Sloppy: true } => 1,
+            { W: > 0 and var count } => count,
+            _ => null,
+        };
+
     public RowOptions WithDefaultsOf(Table table)
     {
         var settings = table.Definition.Leaderless!;
