@@ -18,7 +18,7 @@ public sealed class UpgradeFinishTests
 
         Assert.Equal(EntryCodec.Format, StatusReport.NewestStateVersion);
         Assert.Equal(
-            RaftCluster.Node.Consensus.ClusterConfiguration.FirstNeedingAllMembers - 1,
+            RaftCluster.Node.Consensus.ClusterConfiguration.FirstNeedingAllVoters - 1,
             StatusReport.LastRaisedWithoutAll
         );
         Assert.Contains(

@@ -411,7 +411,7 @@ internal sealed partial class MembershipChanges(
         [LoggerMessage(
             1303,
             LogLevel.Information,
-            "hands over the leadership, since {Member} is this node and is to lose its vote"
+            "hands over the leadership, since {Member} is this node and is to lose its vote or its address"
         )]
         public static partial void HandsOver(ILogger logger, string member);
 

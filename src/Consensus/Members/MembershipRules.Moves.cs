@@ -62,7 +62,8 @@ internal sealed partial class MembershipRules
         var remaining = next.Voters.Count(voter => voter.Id != old.Id && counts(view, voter.Id));
 
         // A single voter needs no connection for its quorum.
-        if (losesVoter && !move.IsForced && next.Majority > 1 && remaining < next.Majority)
+        losesVoter &= !move.IsForced && next.Majority > 1;
+        if (losesVoter && remaining < next.Majority)
         {
             return Reject(
                 MembershipRejection.WouldLoseQuorum,
@@ -71,7 +72,10 @@ internal sealed partial class MembershipRules
             );
         }
 
-        return DecideRole(view, old, moved, next);
+        // A leader that nobody can call would still count itself as healthy in the next change.
+        return losesVoter && old.Id == view.Leader
+            ? new MembershipDecision.HandOverFirst()
+            : DecideRole(view, old, moved, next);
     }
 
     /// <summary>
@@ -98,7 +102,9 @@ internal sealed partial class MembershipRules
 #if CHAOS
             isVacated |= StateMachine.Mutant.Is(StateMachine.MemberMutants.SwapUnverified);
 #endif
-            if (isVacated)
+
+            // A read replica may be trusted less, so it never changes another kind of member.
+            if (isVacated && (holder.IsReplica || !old.IsReplica))
             {
                 var url = listed.Url == moved.Member.Url ? old.Member.Url : listed.Url;
                 var peer = listed.Peer == moved.Member.Peer ? old.Member.Peer : listed.Peer;

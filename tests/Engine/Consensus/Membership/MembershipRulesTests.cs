@@ -78,6 +78,7 @@ public sealed class MembershipRulesTests
             { "n1! n2l", "move n2 @9", "n1, n2 (learner)" },
             { "n1! n2 n3", "move n2 @9", "n1, n2, n3" },
             { "n1! n2 n3-", "move n2 @9", "WouldLoseQuorum" },
+            { "n1! n2 n3", "move n1 @9", "hand over" },
             { "n1! n2 n3?", "move n1 @9", "WouldLoseQuorum" },
             { "n1! n2", "move n2 @1", "AddressTaken" },
             { "n1! n2", "move n2 @2", "nothing" },

@@ -57,6 +57,8 @@ internal sealed partial class CoreCluster
         );
         if (isOriginalAway)
         {
+            // Nothing is promised if a voter is as outdated as the copy, and so could elect it.
+            await schedule.RequireProgressAsync(voters);
             schedule.Do("takes away", [original], _random.Next(2) == 0 ? Kill : Network.Isolate);
         }
 
