@@ -203,7 +203,7 @@ internal static partial class Audited
             // A redirect does nothing.
             < StatusCodes.Status400BadRequest => (AuditLog.NotApplied, null),
             // This node has rejected nothing, so the error is from the node to which it forwarded the request.
-            _ => OutcomeOf(call.ForwardedRejection.Span),
+            _ => OutcomeOf(call.ForwardedRejection),
         };
     }
 

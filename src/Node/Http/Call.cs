@@ -23,6 +23,9 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     private QueryParameters _query;
     private int _keyStart = target.Path.Length;
 
+    // Not nullable, which would make every request eight bytes larger.
+    private (RpcMethod Method, StatusCode Code) _etcd;
+
     public HttpServices Api => api;
 
     public override NodeServices Node => api;
@@ -39,7 +42,11 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public int Verb { get; set; } = -1;
 
     /// <summary>The method that an etcd client called, and its status; null for a request of the HTTP API.</summary>
-    public (RpcMethod Method, StatusCode Code)? Etcd { get; set; }
+    public (RpcMethod Method, StatusCode Code)? Etcd
+    {
+        get => _etcd.Method is null ? null : _etcd;
+        set => _etcd = value.GetValueOrDefault();
+    }
 
     public HttpResponse Response => http.Response;
 
@@ -63,7 +70,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>
     /// The body of the other node's response, if the request was forwarded and rejected there; otherwise empty.
     /// </summary>
-    public ReadOnlyMemory<byte> ForwardedRejection { get; set; }
+    public byte[] ForwardedRejection { get; set; } = [];
 
     /// <summary>The path and the query, as they were received.</summary>
     public RequestTarget Target => target;

@@ -99,7 +99,7 @@ internal sealed partial class Forwarder
 
             CopyStatusAndHeaders(call, response);
             call.RecordRelay(leader);
-            call.ForwardedRejection = response.IsSuccessStatusCode ? default : bufferedBody;
+            call.ForwardedRejection = response.IsSuccessStatusCode ? [] : bufferedBody ?? [];
             if (bufferedBody is not null)
             {
                 call.Response.ContentLength = call.IsHead
