@@ -24,6 +24,11 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
 
     private NodeProcess[] Intact => [.. swept.Cluster.Nodes.Except(swept.Affected)];
 
+    // A running node has the content of its logs and its small files in memory.
+    private bool MustServe =>
+        fault != FileFault.Unreadable
+        && (FileKinds.Auxiliary.Contains(kinds[0]) || (isRunning && Restorable().IsMatch($"{kinds[0]} {fault}")));
+
     // A start takes these for a first start, or for a snapshot of the disk.
     private bool IsUndetectable =>
         Intact is []
@@ -45,8 +50,13 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
         }
 
         var outcome = IsUndetectable ? Exits : await RestartAsync();
-        var isVital = FileKinds.Vital.Contains(kinds[0]);
-        Assert.True(isVital || outcome == Serves || fault == FileFault.Unreadable, $"it {outcome} without need");
+        if (outcome == Exits && !isRunning && swept.Cluster.Nodes.Count == 1)
+        {
+            // A service manager tries again, and that start meets whatever the first has left.
+            Assert.Equal(Exits, await RestartAsync());
+        }
+
+        Assert.True(outcome == Serves || !MustServe, $"it {outcome} without need");
         await Task.WhenAll(Intact.Select(_rows.RequireAsync));
         if (outcome != Serves)
         {
@@ -302,6 +312,9 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
             );
         }
     }
+
+    [GeneratedRegex(@"log/|log Missing|^(identity|configuration|store\.current)")]
+    private static partial Regex Restorable();
 
     [GeneratedRegex(@"next start|start the node again|damage\.md", RegexOptions.IgnoreCase)]
     private static partial Regex Remedy();

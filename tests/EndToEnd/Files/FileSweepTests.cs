@@ -62,6 +62,7 @@ public sealed class FileSweepTests
         await swept.PrepareAsync();
         var found = FileKinds.In(swept.First.Settings.Data).Keys;
         Assert.Empty(found.Except(FileKinds.Vital).Except(FileKinds.Auxiliary));
+        Assert.Empty(FileKinds.Vital.Except(found).Except(victims == Victims.SingleNode ? ["store.current"] : []));
         _search.Print(
             $"{victims} has no {string.Join(", ", FileKinds.Vital.Concat(FileKinds.Auxiliary).Except(found))}"
         );
