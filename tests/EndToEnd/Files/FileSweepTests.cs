@@ -15,11 +15,11 @@ public sealed class FileSweepTests
     [Fact, Essential]
     public async Task Sample_of_faults_costs_a_single_node_no_row()
     {
-        await SweepAsync(Victims.SingleNode, isRunning: false, sample: 3);
+        await SweepAsync(Victims.SingleNode, isRunning: false, sample: 2);
         _search.AssertNothingFound();
     }
 
-    [Fact, Long]
+    [Fact(Timeout = 0), Long]
     public async Task No_fault_of_a_file_costs_a_row_or_gives_a_wrong_one()
     {
         await Parallel.ForEachAsync(

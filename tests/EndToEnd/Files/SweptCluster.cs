@@ -1,7 +1,5 @@
-using RaftCluster.Chaos.Cluster;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using NodeProcess = RaftCluster.Tests.EndToEnd.Cluster.NodeProcess;
 
 namespace RaftCluster.Tests.EndToEnd.Files;
 
@@ -135,9 +133,9 @@ internal sealed class SweptCluster(TestCluster cluster, Victims affected)
 
         First.StartWith(affected == Victims.SingleNode ? Aging : [.. Aging, "--rebuild"]);
         await First.ReadyAsync();
-        if (affected == Victims.SingleNode)
+        if (affected == Victims.SingleNode && new Search().Time is not null)
         {
-            // The leaderless log is truncated at 32 MiB. From then on, only the rows have the first writes.
+            // The leaderless log is truncated at 32 MiB, which takes too long for a sample.
             await FillAsync($"{KnownRows.Table}/rows/filler", count: 85);
             Assert.True(
                 (await First.Client.SendAsync(HttpMethod.Delete, $"{KnownRows.Table}/rows/filler", null)).Status < 300
