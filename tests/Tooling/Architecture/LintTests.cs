@@ -60,6 +60,7 @@ public sealed class LintTests
             "tests/Node/Features/Leaderless/PlacedMoveTests.cs",
             // These watch other processes.
             "tests/Support/Engine/Eventually.cs",
+            "tests/EndToEnd/Files/FileCase.cs",
             "tests/EndToEnd/Kubernetes/ControlPlane.cs",
             "tests/EndToEnd/Monitoring/AlertTests.cs",
             "tests/EndToEnd/RollingRestartTests.cs",
