@@ -519,7 +519,6 @@ public sealed partial class EveryEndpointInputTests
             .Select(parameter => $"{parameter.Place} {parameter.Name}")
             .Concat(_wrong.Keys.Where(place => place.Contains(" /", StringComparison.Ordinal)))
             .ToHashSet();
-
         Assert.Empty(_wrong.Keys.Concat(_free).Except(known));
         Assert.Empty(_bodies.Keys.Except(Operations.Select(operation => operation.Data)));
     }
