@@ -10,7 +10,8 @@ internal static class ClusterChecks
             .. ProgressChecks.Of(nodes),
             .. Quorum(nodes),
             .. Leader(nodes),
-            .. Links(nodes),
+            // Two clusters reject each other, with advice that is meant for a lost majority.
+            .. TwoLeaders(nodes) is null ? Links(nodes) : [],
             .. (TwoLeaders(nodes) ?? TwoHistories(nodes)) is { } two ? [two] : Replicas(nodes),
             .. Clocks(nodes),
             .. Versions(nodes),
