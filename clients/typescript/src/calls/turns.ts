@@ -1,13 +1,13 @@
 import { now } from './time.js'
 
-/** The milliseconds that taking turns may add to a wait. */
+/** The milliseconds that taking turns is expected to add to a wait at most. It ends after twice as many. */
 const MAXIMUM_DELAY = 250
 
 /** The part of its remaining time that a caller can spare for one wait. A call has up to five. */
 const SPARE_TIME = 1 / 8
 
-/** The usual duration is the median of so many runs, so that the slow run of a refresh does not count. */
-const TIMED_RUNS = 15
+/** The usual duration is the shortest of so many runs, so that the slow run of a refresh does not count. */
+const TIMED_RUNS = 5
 
 interface Waiter {
   group: unknown
@@ -62,12 +62,17 @@ export class Turns {
 
   async #follow(waiters: Waiter[]): Promise<void> {
     const maximumDelay = waiters.reduce((least, waiter) => Math.min(least, waiter.maximumDelay), Infinity)
+    const start = now()
+    // The longest run may be a refresh, for which all callers must wait anyway.
+    let longest = 0
     for (const [index, waiter] of waiters.entries()) {
-      if (this.overlaps ?? this.#usualDuration() * waiters.length > maximumDelay) {
+      const isSlow = this.#usualDuration() * waiters.length > maximumDelay || now() - start - longest > 2 * maximumDelay
+      if (this.overlaps ?? isSlow) {
         await Promise.all(waiters.slice(index).map(other => other.run(false)))
         return
       }
       await this.#time(waiter, false)
+      longest = Math.max(longest, this.#durations.at(-1) ?? 0)
     }
   }
 
@@ -80,6 +85,6 @@ export class Turns {
 
   /** The first run tells nothing, because it fills the cache. */
   #usualDuration(): number {
-    return [...this.#durations].sort((a, b) => a - b)[(this.#durations.length >> 1) - 1] ?? 0
+    return this.#durations.length > 1 ? Math.min(...this.#durations) : 0
   }
 }

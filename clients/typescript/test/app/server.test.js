@@ -101,8 +101,9 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
 
 for (const [result, options, milliseconds, overlap] of [
   ['take turns', {}, () => 5, false],
-  ['take turns behind slow refreshes', {}, run => run % 15 ? 5 : 2000, false],
+  ['take turns behind slow refreshes', {}, run => run % 25 ? 5 : 2000, false],
   ['overlap if all are slow', {}, () => 30, true],
+  ['overlap if many are slow', {}, run => run % 3 ? 0 : 200, true],
   ['overlap if calls have little time', { timeout: 400 }, () => 5, true],
   ['never overlap on request', { overlapCurrentToken: false }, () => 30, false],
 ]) {
