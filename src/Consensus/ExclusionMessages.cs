@@ -16,9 +16,10 @@ internal static class ExclusionMessages
         + "first; to make a separate cluster from a copy, run 'raftctl recover' on the copy (docs/operate/members.md)";
 
     public static string TwoHistories(string one, string other) =>
-        $"{one} and {other} have different histories, because a majority restarted with empty folders or old "
-        + "copies: to keep the older data, stop all nodes and run raftctl recover on a folder that has it; to keep the "
-        + "newer, empty the older folders (docs/operate/backup.md)";
+        $"{one} and {other} have different histories, because nodes restarted with empty data directories or old "
+        + "copies. If the older cluster still has a leader, stop only the newer one's nodes. Otherwise, to keep the "
+        + "older data, stop all nodes and run raftctl recover on a directory that has it; to keep the newer, empty the "
+        + "older directories (docs/operate/backup.md)";
 
     /// <summary>
     /// The message for a leader that has no writes, or a different first write than one of its members.

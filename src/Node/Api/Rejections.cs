@@ -191,7 +191,7 @@ internal static class Rejections
             Proposal.TooNew tooNew => new Problem(
                 ProblemCode.NotSupported,
                 $"this needs state version {tooNew.Needed}, "
-                    + $"and the cluster's is {tooNew.Current} until every member is up and runs a version that has it "
+                    + $"and the cluster's is {tooNew.Current} until all voters are up and all members support it "
                     + "('raftctl status' shows them); nothing was done"
             )
             {

@@ -284,6 +284,7 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("By,id\nAuthor,Ann\n\nid,name\n1,a", "--key id", "--header-line")]
     [InlineData("By,id\nAuthor,Ann\n\nname,ID\na,1", "--key id", "--header-line")]
     [InlineData("By,id\nAuthor,Ann\n\nid,2023\n1,5", "--key id", "--header-line")]
+    [InlineData("By,id,asc\nAuthor,Ann,\n,,\nid,name,v\n1,a,x", "--key id", "--header-line")]
     [InlineData("By,id\n\nID,Name\n1,a\n2,b", "--key id", "--header-line")]
     [InlineData("Report,Sales\n\nregion,2023\nN,1\nS,3", "--key #1", "--header-line")]
     [InlineData("Title\na;b\n1;2", "--generate-keys uuid", "--header-line")]

@@ -83,7 +83,7 @@ internal sealed class ReplacementSchedule(CoreCluster cluster, Schedule schedule
         schedule.Do("kills", [_victim], cluster.Kill);
         await cluster.PassAsync(Limit * 2);
         cluster.History.Require(
-            Voters.SequenceEqual(All[..voters]),
+            Voters.SequenceEqual(All.Take(voters)),
             $"no spare was ready, yet the members are {Members}"
         );
         schedule.Do("quickens", Spares, node => cluster.Find(node)!.IsApplyHeld = false);
@@ -125,7 +125,7 @@ internal sealed class ReplacementSchedule(CoreCluster cluster, Schedule schedule
         await ReplaceHalfwayAsync();
         await StartAsync(_victim);
         schedule.Do("kills", [Voters[^1]], cluster.Kill);
-        await RequireAsync("the returned voter stays", () => Voters.SequenceEqual(All[..voters]));
+        await RequireAsync("the returned voter stays", () => Voters.SequenceEqual(All.Take(voters)));
         cluster.History.Require(!Members.Voters.Any(voter => voter.IsOutgoing), "a voter is still outgoing");
     }
 

@@ -151,7 +151,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             RepeatsNumbers(line)
             || (
                 isNamed
-                && (header.Keys[0] == 0 || header.Filled > 2)
+                && header.Keys[0] == 0
                 && (SpellsKey(header) == SpellsKey(line) ? !blank.Contains(header.NextLine) : SpellsKey(header))
             );
 
