@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Leaderless;
 
 namespace RaftCluster.Tests.Node.Features.Leaderless;
@@ -16,15 +17,17 @@ public sealed class LongLinkTests
         await using var copies = TestCopies.Start(2);
 
         // A comparison in the background would deliver the row of the held frame.
-        copies[1].SendsRepairs = copies[2].SendsRepairs = false;
+        copies[1].RefuseRepairs();
+        copies[2].RefuseRepairs();
+        var refuseRepairs = copies[2].Arriving!;
         await copies[1].PutAsync("first", "1");
         var (held, gate) = (new TaskCompletionSource(), new TaskCompletionSource());
         copies[2].RoundTrip = RoundTrip;
-        copies[2].Arriving = (_, frame) =>
+        copies[2].Arriving = (channel, frame) =>
         {
-            if (frame.AsSpan().IndexOf("slow"u8) < 0)
+            if (channel != PeerChannel.CopyWrites || frame.AsSpan().IndexOf("slow"u8) < 0)
             {
-                return Task.CompletedTask;
+                return refuseRepairs(channel, frame);
             }
 
             held.TrySetResult();
