@@ -9,6 +9,9 @@ public static class MemberMutants
     /// <summary>A node serves a second process with a member's name.</summary>
     public const string ServeClone = "serve-clone";
 
+    /// <summary>A node believes a clone that claims a newer configuration, although its leader has none.</summary>
+    public const string BelieveIsolatedClone = "believe-isolated-clone";
+
     /// <summary>A node with new addresses starts without looking for its original.</summary>
     public const string StartBesideOriginal = "start-beside-original";
 
@@ -30,6 +33,7 @@ public static class MemberMutants
     public static readonly IReadOnlyList<string> All =
     [
         ServeClone,
+        BelieveIsolatedClone,
         StartBesideOriginal,
         DisplaceRestartingOriginal,
         MoveToClone,

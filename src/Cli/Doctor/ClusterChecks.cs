@@ -64,11 +64,14 @@ internal static class ClusterChecks
         foreach (var node in nodes.Where(node => node.View.Denied is not null))
         {
             yield return new Finding(
-                Severity.Warning,
+                node.View.IsReplica ? Severity.Note : Severity.Warning,
                 "token",
                 node.Name,
                 $"{node.View.Url.GetLeftPart(UriPartial.Authority)} rejects the status request: {node.View.Failure}",
-                "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; the node may not know a new token yet."
+                node.View.IsReplica
+                    ? "A read replica with --join-token-file accepts only tokens from 'raftctl token create'."
+                    : "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; "
+                        + "the node may not know a new token yet."
             );
         }
 

@@ -236,7 +236,13 @@ internal sealed partial class PeerServer(
         };
 
     private ValueTask<CloneRejection?> CheckProcessAsync(ConnectionContext connection, in Frame.HelloBody hello) =>
-        clones.CheckAsync(hello.From, hello.Process, hello.Configuration, connection.ConnectionClosed);
+        clones.CheckAsync(
+            hello.From,
+            hello.Process,
+            hello.Configuration,
+            isHandshakeOnly: hello.Channel == PeerChannel.Timing,
+            connection.ConnectionClosed
+        );
 
     /// <summary>Checks, before each frame, what may have changed since the handshake.</summary>
     private void ThrowIfNoLongerServed(ConnectionContext connection, in Frame.HelloBody hello)

@@ -206,7 +206,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
-        Clones = new CloneGate(peers, Callers);
+        Clones = new CloneGate(peers, Callers, ReadIndex, progress);
         Claim = new NameClaim(options, Callers, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Reads;
 
 namespace RaftCluster.Node.Consensus.Members;
 
@@ -15,19 +16,30 @@ internal sealed record CloneRejection(string Message, bool IsFinal);
 /// <remarks>
 /// Only a doubtful caller costs a probe. A restarted member is not doubtful: it advertises the configured addresses,
 /// and the connections to its predecessor are closed.
+/// <para>
+/// Copies that have run in isolation have terms and configurations of their own, which may look newer. So a node that
+/// is current with its leader believes only its own configuration.
+/// </para>
 /// </remarks>
-internal sealed class CloneGate(PeerTable peers, CallerMembership callers)
+internal sealed class CloneGate(
+    PeerTable peers,
+    CallerMembership callers,
+    ClusterReadIndex readIndex,
+    CommitProgress progress
+)
 {
     // The caller that a probe has cleared. That holds until the link reaches another process.
     private readonly ConditionalWeakTable<PeerMember, ProcessStamp> _cleared = [];
 
     /// <summary>Checks a caller. This precedes each request, because its original may return at any time.</summary>
     /// <param name="knownIndex">The index of the newest configuration that the caller knows.</param>
+    /// <param name="isHandshakeOnly">Whether it sends no requests, as when a moved node introduces itself.</param>
     /// <returns>Null if the caller is served.</returns>
     public ValueTask<CloneRejection?> CheckAsync(
         string name,
         ProcessStamp caller,
         long knownIndex,
+        bool isHandshakeOnly,
         CancellationToken token
     )
     {
@@ -44,24 +56,53 @@ internal sealed class CloneGate(PeerTable peers, CallerMembership callers)
 
         var isCleared = _cleared.TryGetValue(peer, out var cleared) && cleared == caller;
         return link.ReachesProcess || (!isCleared && caller.Contradicts(peer.Member))
-            ? new(ProbeAsync(peer, caller, knownIndex).WaitAsync(token))
+            ? new(ProbeAsync(peer, caller, knownIndex, isHandshakeOnly).WaitAsync(token))
             : default;
     }
 
     // The probe outlives a caller that gives up, so that its next attempt finds the result.
-    private async Task<CloneRejection?> ProbeAsync(PeerMember peer, ProcessStamp caller, long knownIndex)
+    private async Task<CloneRejection?> ProbeAsync(
+        PeerMember peer,
+        ProcessStamp caller,
+        long knownIndex,
+        bool isHandshakeOnly
+    )
     {
-        if (await peer.Link!.IdentifyAsync() is { } original && original != caller)
+        var original = await peer.Link!.IdentifyAsync();
+        if (original is not null && original != caller)
         {
             _cleared.Remove(peer);
-            var committed = callers.Committed;
-            return new CloneRejection(
-                ExclusionMessages.Duplicate(peer.Member),
-                IsFinal: committed.Index >= knownIndex && callers.NewestIndex == committed.Index && !peer.IsClosed
-            );
+            var knowsAllMoves = callers.Committed.Index >= knownIndex || await IsCurrentAsync();
+            return new CloneRejection(ExclusionMessages.Duplicate(peer.Member), knowsAllMoves && IsSettled(peer));
+        }
+
+        if (isHandshakeOnly)
+        {
+            return null;
+        }
+
+        // Only an election needs a member whose move is not committed. The leader learns of the move over HTTP.
+        var isElsewhere = original is null && caller.Contradicts(peer.Member);
+        if (isElsewhere && await IsCurrentAsync() && IsSettled(peer) && peer.Link.Process != caller)
+        {
+            return new CloneRejection($"{peer.Member.Id} has not been moved from {peer.Member.Peer}", IsFinal: false);
         }
 
         _cleared.AddOrUpdate(peer, caller);
         return null;
+    }
+
+    private bool IsSettled(PeerMember peer) =>
+        callers.NewestIndex == callers.Committed.Index && !peer.IsClosed && callers.Find(peer.Member.Id) == peer.Member;
+
+    private Task<bool> IsCurrentAsync()
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.MemberMutants.BelieveIsolatedClone))
+        {
+            return Task.FromResult(false);
+        }
+#endif
+        return readIndex.TryCatchUpAsync(progress.Applied);
     }
 }

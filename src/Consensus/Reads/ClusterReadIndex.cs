@@ -20,6 +20,26 @@ internal sealed class ClusterReadIndex(
             ? leaderIndex.GetAsync(cancellation)
             : followerIndex.GetAsync(leader, cancellation);
 
+    /// <summary>Whether this node has a leader now, and promptly applies all that it has committed.</summary>
+    public async Task<bool> TryCatchUpAsync(ProgressGate applied)
+    {
+        using var limit = new TimeLimit(options.ElectionTimeout, time, CancellationToken.None);
+        try
+        {
+            if (knownLeader.Leader is not { } leader || await AskAsync(leader, limit.Token) is not { } index)
+            {
+                return false;
+            }
+
+            await applied.WaitAsync(index, limit.Token);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>
     /// Waits for a leader, and gets its commit index once a majority has confirmed that it still leads.
     /// </summary>

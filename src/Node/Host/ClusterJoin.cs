@@ -35,9 +35,10 @@ internal static partial class ClusterJoin
         using var client = new MembersClient(options.Security, known: static () => []);
         // Until it has joined, this server reports that the node is alive, so that no supervisor kills it.
         using var statusServer = new JoinStatusServer(options, time);
+        var rejecting = new HashSet<Uri>();
         for (var (round, pause) = (0, _firstPause); ; round++, pause = Backoff.Next(pause, _maxPause))
         {
-            switch (await JoinAnyAsync(client, options, round, stop))
+            switch (await JoinAnyAsync(client, options, round, rejecting, stop))
             {
                 case MembersReply.Done { Members: var members } when IsSettled(members, options):
                     return StoreMembership(options, folder, members);
@@ -65,6 +66,7 @@ internal static partial class ClusterJoin
         MembersClient client,
         NodeOptions options,
         int round,
+        HashSet<Uri> rejecting,
         CancellationToken stop
     )
     {
@@ -80,16 +82,16 @@ internal static partial class ClusterJoin
             return new MembersReply.Rejected($"{one.Url} and {other.Url} belong to different clusters");
         }
 
-        var reply = await client.JoinAsync(
-            lists is [var first, ..] ? first.Url : urls[round % urls.Length],
-            options,
-            stop
-        );
+        var url = lists is [var first, ..] ? first.Url : urls[round % urls.Length];
+        var reply = await client.JoinAsync(url, options, stop);
+        if (reply is not MembersReply.Rejected rejected || (rejected.ByNode && lists.Count > 0))
+        {
+            return reply;
+        }
 
-        // Another program may have the address of a former member.
-        return reply is MembersReply.Rejected { ByNode: false } stranger
-            ? new MembersReply.Retryable(stranger.Reason)
-            : reply;
+        // Another program or cluster may have the address of a former member.
+        rejecting.Add(url);
+        return rejecting.Count == urls.Length ? rejected : new MembersReply.Retryable(rejected.Reason);
     }
 
     /// <summary>Asks several nodes at once, and returns the responses of those that have a leader.</summary>
@@ -132,7 +134,7 @@ internal static partial class ClusterJoin
             {
                 var lists = await ListAllAsync(client, urls, stop);
                 var url = lists.Find(list => list.Members.ClusterId == folder.Identity.ClusterId).Url;
-                var foreign = CheckCluster(folder, lists.FindAll(list => options.Join.Contains(list.Url)));
+                var foreign = CheckCluster(options, folder, lists.FindAll(list => options.Join.Contains(list.Url)));
                 if (foreign is not null || (url is null && !wasRemoved))
                 {
                     return foreign;
@@ -273,12 +275,16 @@ internal static partial class ClusterJoin
     public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
     {
         using var client = new MembersClient(options.Security, known: static () => []);
-        return CheckCluster(folder, await ListAllAsync(client, options.Join, CancellationToken.None));
+        return CheckCluster(options, folder, await ListAllAsync(client, options.Join, CancellationToken.None));
     }
 
     /// <summary>One node of the right cluster suffices, because another cluster may reuse a former address.</summary>
-    private static StartFault? CheckCluster(DataFolder folder, List<(Uri Url, MembersBody Members)> lists) =>
-        lists.Count == 0 || lists.Exists(list => list.Members.ClusterId == folder.Identity.ClusterId)
+    private static StartFault? CheckCluster(
+        NodeOptions options,
+        DataFolder folder,
+        List<(Uri Url, MembersBody Members)> lists
+    ) =>
+        !options.IsMostOfJoin(lists.Count) || lists.Exists(list => list.Members.ClusterId == folder.Identity.ClusterId)
             ? null
             : new StartFault(
                 ExitCode.DataFolder,

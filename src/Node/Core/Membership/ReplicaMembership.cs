@@ -10,6 +10,7 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(50);
 
+    private readonly HashSet<Uri> _foreign = [];
     private readonly MembersClient _client = new(
         options.Security,
         () => consensus.Status.Members.Select(member => member.Member)
@@ -94,9 +95,13 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
         if (members.Id != options.ClusterId)
         {
             // After a restore or a recovery, this node must not serve the history that has ended.
-            return options.Join.Contains(url) ? $"{url} belongs to another cluster now" : null;
+            _foreign.Add(url);
+            return options.IsMostOfJoin(options.Join.Count(_foreign.Contains))
+                ? $"{url} belongs to another cluster now"
+                : null;
         }
 
+        _foreign.Clear();
         return members.Index < status.Configuration || IsIn(members)
             ? null
             : ExclusionMessages.RemovalOf(options.Node, members.ToConfiguration());

@@ -54,6 +54,9 @@ public sealed partial record NodeOptions
     )]
     public ImmutableArray<Uri> Join { get; init; } = [];
 
+    /// <summary>Whether so many URLs of another cluster prove more than a reused address.</summary>
+    internal bool IsMostOfJoin(int urls) => 2 * urls > Join.Length;
+
     [ChoiceOption(
         "first-start",
         "WHO",

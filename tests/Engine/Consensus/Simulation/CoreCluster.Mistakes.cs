@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// <content>An operator's mistakes on three voters and a spare machine: clones, and commands for the wrong member.</content>
 internal sealed partial class CoreCluster
 {
-    public const int KindsOfMistakes = 8;
+    public const int KindsOfMistakes = 9;
 
     private const int Spare = 3;
 
@@ -27,9 +27,9 @@ internal sealed partial class CoreCluster
         random.Shuffle(voters);
         var kind = seed % KindsOfMistakes;
         await (
-            kind < 4
-                ? cluster.CloneAsync(schedule, voters, hasNewAddress: kind % 2 == 1, isOriginalAway: kind >= 2)
-                : cluster.MistypeAsync(schedule, voters, kind)
+            kind == 8 ? cluster.MeetIsolatedCloneAsync(schedule, voters)
+            : kind < 4 ? cluster.CloneAsync(schedule, voters, hasNewAddress: kind % 2 == 1, isOriginalAway: kind >= 2)
+            : cluster.MistypeAsync(schedule, voters, kind)
         );
         await schedule.RequireProgressAsync(voters);
         return cluster.History;
@@ -80,6 +80,35 @@ internal sealed partial class CoreCluster
                 History.Require(!hasNewAddress, "a clone starts, and would announce its address");
                 await clone.StartAsync();
             }
+        }
+    }
+
+    /// <summary>A copy calls that has moved in a cluster of copies, so its configuration looks newer.</summary>
+    private async Task MeetIsolatedCloneAsync(Schedule schedule, int[] voters)
+    {
+        var name = History.NameOf(voters[0]);
+        await RequireRejectionAsync(isFinal: true);
+        schedule.Do("stops", [voters[0]], Kill);
+        await schedule.RequireProgressAsync(voters[1..]);
+        await RequireRejectionAsync(isFinal: false);
+
+        async Task RequireRejectionAsync(bool isFinal)
+        {
+            // The network may lose the confirmation of the leader.
+            for (var turn = 0; turn < Bound; turn++)
+            {
+                var clone = ProcessStamp.Draw(_members[Spare] with { Id = name });
+                var gate = _nodes[voters[1]]!.Core.Clones;
+                var rejection = await gate.CheckAsync(name, clone, long.MaxValue, isHandshakeOnly: false, default);
+                if (rejection?.IsFinal == isFinal)
+                {
+                    return;
+                }
+
+                await PassAsync(1);
+            }
+
+            History.Require(false, isFinal ? "the clone keeps running" : "the clone is served");
         }
     }
 

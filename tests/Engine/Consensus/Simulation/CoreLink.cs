@@ -82,7 +82,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
     public Task<ProcessStamp?> IdentifyAsync() => Task.FromResult(Connect()?.Core.Claim.Process);
 
     public async Task<LogMark> IntroduceAsync() =>
-        Connect() is { } other && await IsServedAsync(other)
+        Connect() is { } other && await IsServedAsync(other, isHandshakeOnly: true)
             ? other.Core.Peers.Find(from.Name)?.Watermark.Mark ?? default
             : default;
 
@@ -105,13 +105,14 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
                 ? other
                 : null;
 
-    private async Task<bool> IsServedAsync(CoreNode other)
+    private async Task<bool> IsServedAsync(CoreNode other, bool isHandshakeOnly = false)
     {
         var caller = from.Core;
         var rejection = await other.Core.Clones.CheckAsync(
             from.Name,
             caller.Claim.Process,
             caller.Callers.NewestIndex,
+            isHandshakeOnly,
             CancellationToken.None
         );
         if (rejection is { IsFinal: true })

@@ -64,15 +64,17 @@ public sealed class ReadReplicaTests
     [Fact, Long]
     public async Task Stopped_replica_serves_local_reads_while_the_voters_are_down()
     {
-        var members = TestNode.Members(2);
+        var members = TestNode.Members(3);
         using var folder = new TemporaryFolder();
         await using var voter = new HostedNode(faults: null, members[0], "");
-        var options = $"--replica --join {voter.Url}";
+        var options = $"--replica --join {voter.Url},{members[2].Url}";
         await using var replica = new HostedNode(faults: null, members[1], options, folder.Sub("data"));
         await replica.DoAsync("PUT /v1/kv/k kept");
         await replica.DoAsync("GET /v1/kv/k?consistency=local&fallback=fail");
         await replica.StopAsync();
         await voter.StopAsync();
+        await using var otherCluster = new HostedNode(faults: null, members[2], "");
+        await otherCluster.DoAsync("GET /v1/members");
 
         await using var again = new HostedNode(faults: null, members[1], options, folder.Sub("data"));
 
