@@ -95,12 +95,13 @@ public static partial class FailStop
     {
         var remedy = code switch
         {
-            ExitCode.Disk => ". Check that file and its disk, and start the node again",
+            ExitCode.Disk => " Check that file and its disk, and start the node again",
             ExitCode.Corrupt when !SelfRestart.HealsAtNextStart =>
-                ". For a missing or corrupt file, put it back, or see docs/operate/damage.md",
+                " For a missing or corrupt file, put it back, or see docs/operate/damage.md",
             _ => "",
         };
-        return $"raftcluster-node: {PinnedDirectory.Describe(message)}{remedy}\n";
+        var period = remedy is "" || message is [.., '.' or '?'] ? "" : ".";
+        return $"raftcluster-node: {PinnedDirectory.Describe(message)}{period}{remedy}\n";
     }
 
     /// <summary>

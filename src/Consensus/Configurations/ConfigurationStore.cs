@@ -202,6 +202,31 @@ internal sealed class ConfigurationStore
         }
     }
 
+    /// <summary>
+    /// Called before the first entry of a term is applied. Drops the configurations of earlier terms that the log lacks:
+    /// they can never be committed, and <see cref="KeepApplied"/> could not tell them from those that were.
+    /// </summary>
+    public void DropCancelled(IRaftLog log, long term)
+    {
+        lock (_gate)
+        {
+            var valid = _known
+                .Where((one, at) => at == 0 || one.Term >= term || log.TermAt(one.Index) == one.Term)
+                .ToArray();
+            if (valid.Length < _known.Length)
+            {
+                Write(valid);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Called when the log is lost. The configuration at the last applied entry becomes the first, which counts without
+    /// its entry. Otherwise the rows would run under earlier members, and under another history id.
+    /// </summary>
+    public void KeepApplied(long index, long term) =>
+        StoreCommitted(_known.LastOrDefault(one => one.Index <= index && one.Term <= term, _known[0]));
+
     /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
     public bool Restore()
     {

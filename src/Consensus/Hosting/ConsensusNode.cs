@@ -109,6 +109,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <summary>Has scrubbing check another store too, once it exists.</summary>
     internal void ScrubAlso(Func<Log.ILoggedStore?> store) => _parts.Scrubber.OtherStore = store;
 
+    /// <inheritdoc cref="Scrubber.Suspect"/>
+    internal void Suspect(StorageException corruption) => _parts.Scrubber.Suspect(corruption);
+
     /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
     public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);
 

@@ -79,6 +79,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         )
         {
             Leads = () => raft.LeadsWithCommit,
+            BeforeTerm = term => configurations.DropCancelled(log, term),
             TermApplied = core.Proposer.OnTermApplied,
             FirstWrite = storage.FirstWrite.Record,
         };

@@ -34,16 +34,19 @@ internal sealed partial class Scrubber(
 
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
+    private volatile TaskCompletionSource _suspected = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Returns the store of leaderless tables; null until there is one.</summary>
     public Func<ILoggedStore?>? OtherStore { get; set; }
 
-    public void Start()
+    public void Start() =>
+        _running = BackgroundTasks.RunAsync("scrub", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
+
+    /// <summary>Alerts, and starts a pass even if scrubbing is off. That pass decides what follows.</summary>
+    public void Suspect(StorageException corruption)
     {
-        if (options.ScrubInterval is { } interval)
-        {
-            _running = BackgroundTasks.RunAsync("scrub", OnFailure.Restart, _ => RunAsync(interval), _stopping.Token);
-        }
+        options.Measures.Damage = corruption.Message;
+        _suspected.TrySetResult();
     }
 
     public async ValueTask DisposeAsync()
@@ -53,13 +56,19 @@ internal sealed partial class Scrubber(
         _stopping.Dispose();
     }
 
-    private async Task RunAsync(TimeSpan interval)
+    private async Task RunAsync()
     {
+        var interval = options.ScrubInterval;
         var soon = interval < _soon ? interval : _soon;
-        for (var pause = soon; ; pause = options.Measures.Damage is null ? interval : soon)
+        for (var pause = interval is null ? null : soon; ; pause = options.Measures.Damage is null ? interval : soon)
         {
             // Nodes that have started together must not find their damage, and leave, together.
-            await Task.Delay(pause * (1 - (Random.Shared.NextDouble() / 2)), time, _stopping.Token);
+            var wait = (pause * (1 - (Random.Shared.NextDouble() / 2))) ?? Timeout.InfiniteTimeSpan;
+            await _suspected
+                .Task.WaitAsync(wait, time, _stopping.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _stopping.Token.ThrowIfCancellationRequested();
+            _suspected = new(TaskCreationOptions.RunContinuationsAsynchronously);
             await RunPassAsync();
         }
     }

@@ -37,7 +37,7 @@ internal sealed class LogGoneException(string data)
     : LogDamageException(
         System.IO.Path.Combine(data, LogFolder.Name),
         offset: 0,
-        $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder"
+        $"{Describe(data)} No other node has what was in it: bring it back, or restore a backup into a new folder"
     )
 {
     public static string Describe(string data) =>

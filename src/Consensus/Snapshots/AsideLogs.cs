@@ -24,7 +24,7 @@ internal sealed class AsideLogs(IDisk disk, string data)
     public List<string> Folders =>
         [
             .. disk.ListFolders(data)
-                .Where(name => name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal))
+                .Where(name => StoreFolders.IsOwnName(name, StoreFolders.AsidePrefix))
                 .Order(StringComparer.Ordinal)
                 .Select(name => Path.Combine(data, name)),
         ];

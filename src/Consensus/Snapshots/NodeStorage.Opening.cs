@@ -49,7 +49,7 @@ public sealed partial class NodeStorage
 
             var data = folders.Data;
             configurations.RequireCurrent(new ConfigurationMarker(LocalDisk.Instance, data), log);
-            await ReconcileAsync(folders, applied, log, stop, mayRebuild);
+            await ReconcileAsync(folders, configurations, applied, log, stop, mayRebuild);
 
             // Both steps delete files, so they come after all checks.
             folders.CleanRows();
@@ -171,6 +171,7 @@ public sealed partial class NodeStorage
     /// </summary>
     private static async Task ReconcileAsync(
         StoreFolders folders,
+        ConfigurationStore configurations,
         AppliedPosition applied,
         SegmentedLog log,
         Action<int, string> stop,
@@ -180,6 +181,7 @@ public sealed partial class NodeStorage
         // The log was lost and the rows were not, so the new log continues after the rows.
         if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < applied.Index)
         {
+            configurations.KeepApplied(applied.Index, applied.Term);
             await log.ResetAsync(applied.Index, applied.Term);
         }
 

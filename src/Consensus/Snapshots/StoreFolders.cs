@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
+using System.Text.RegularExpressions;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Transport;
@@ -32,7 +33,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// empty folder  BeginNew → New; EndRebuild (it has helped to bootstrap, or has caught up) → None
 /// </code>
 /// </remarks>
-internal sealed class StoreFolders
+internal sealed partial class StoreFolders
 {
     public const string CopyPrefix = "copy.";
 
@@ -105,7 +106,7 @@ internal sealed class StoreFolders
             disk.Delete(Path.Combine(data, IncomingName));
         }
 
-        foreach (var copy in folders.FoldersStartingWith(CopyPrefix))
+        foreach (var copy in folders.OwnFolders(CopyPrefix))
         {
             disk.DeleteFolder(Path.Combine(data, copy));
         }
@@ -129,6 +130,13 @@ internal sealed class StoreFolders
             .Select(number => StorePrefix + number.ToString(CultureInfo.InvariantCulture))
             .First(name => !taken.Contains(name) && !taken.Contains(AsideNameFor(name)));
     }
+
+    /// <summary>
+    /// Whether the node gives such names, and so may delete this one. It takes the lowest free number, so
+    /// <c>store.20270101</c> is an operator's, like <c>store.bak</c>.
+    /// </summary>
+    public static bool IsOwnName(string name, string prefix) =>
+        name.StartsWith(prefix, StringComparison.Ordinal) && OwnSuffix().IsMatch(name.AsSpan(prefix.Length));
 
     public void Remove(string folder)
     {
@@ -310,7 +318,7 @@ internal sealed class StoreFolders
             string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _foldersWithReaders];
 
             // A node's first row folder has no number, so the prefix does not find it.
-            var rows = !Pointer.IsRebuilding ? FoldersStartingWith(StorePrefix).Append(StorePointer.First.Folder) : [];
+            var rows = !Pointer.IsRebuilding ? OwnFolders(StorePrefix).Append(StorePointer.First.Folder) : [];
             foreach (var name in rows.Where(name => !retained.Contains(name)))
             {
                 _disk.DeleteFolder(Path.Combine(_data, name));
@@ -367,12 +375,16 @@ internal sealed class StoreFolders
 
     private static string AsideNameFor(string rows) => AsidePrefix + Path.GetExtension(rows).TrimStart('.');
 
-    private List<string> FoldersStartingWith(string prefix) =>
-        [.. _disk.ListFolders(_data).Where(name => name.StartsWith(prefix, StringComparison.Ordinal))];
+    private List<string> OwnFolders(string prefix) =>
+        [.. _disk.ListFolders(_data).Where(name => IsOwnName(name, prefix))];
+
+    // A number, or the GUID of a trial recovery. RocksDB adds ".tmp" while it builds a checkpoint.
+    [GeneratedRegex(@"^([1-9][0-9]{0,2}|[0-9a-f]{32})(\.tmp)?$")]
+    private static partial Regex OwnSuffix();
 
     private string NextFreeName(string prefix)
     {
-        var taken = FoldersStartingWith(prefix).Append(Pointer.Folder).ToHashSet(StringComparer.Ordinal);
+        var taken = _disk.ListFolders(_data).Append(Pointer.Folder).ToHashSet(StringComparer.Ordinal);
         var number = 1;
         while (taken.Contains(prefix + number.ToString(CultureInfo.InvariantCulture)))
         {

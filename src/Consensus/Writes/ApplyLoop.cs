@@ -55,6 +55,7 @@ internal sealed class ApplyLoop(
 
     private volatile bool _closed;
     private long _urgentEntry;
+    private long _term;
 
     private enum Runner
     {
@@ -76,6 +77,9 @@ internal sealed class ApplyLoop(
     /// different histories apart.
     /// </summary>
     public Action<AppliedPosition>? FirstWrite { private get; init; }
+
+    /// <summary>Called with a term, before this loop applies its first entry of that term.</summary>
+    public Action<long>? BeforeTerm { private get; init; }
 
     /// <summary>Called with the term of each applied entry, so that proposals of earlier terms stop waiting.</summary>
     public Action<long>? TermApplied { private get; init; }
@@ -241,6 +245,12 @@ internal sealed class ApplyLoop(
     /// <summary>Applies one entry, and tells all who wait for it.</summary>
     private void ApplyEntry(in LogEntry entry, Runner runner)
     {
+        if (entry.Term != _term)
+        {
+            _term = entry.Term;
+            BeforeTerm?.Invoke(_term);
+        }
+
         var started = time.GetTimestamp();
         // The applied time is that of the last write, so it is 0 before the first.
         var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;

@@ -73,6 +73,31 @@ internal sealed partial class FileWatch : IAsyncDisposable
         }
     }
 
+    /// <summary>Creates a log's directory again, or exits, because no start would find any further write.</summary>
+    private static void Recreate(PinnedDirectory directory)
+    {
+        try
+        {
+            // .NET resolves ".." in a symbolic link as text, so it needs the parent's real path.
+            using var parent = new PinnedDirectory(Path.GetDirectoryName(directory.Source)!);
+            var path = Path.Combine(TargetOf(parent.Path), Path.GetFileName(directory.Source));
+            LocalDisk.Instance.CreateFolder(TargetOf(path));
+            directory.Reopen();
+        }
+        catch (IOException failed)
+        {
+            FailStop.Now(
+                ExitCode.Disk,
+                $"the directory {directory.Name} is gone, and can't be created again: {OneLine.Of(failed)}"
+            );
+        }
+
+        static string TargetOf(string path) =>
+            new FileInfo(path) is { LinkTarget: not null } link
+                ? link.ResolveLinkTarget(returnFinalTarget: true)!.FullName
+                : path;
+    }
+
     private void Run()
     {
         for (var isLast = false; !isLast; )
@@ -115,8 +140,7 @@ internal sealed partial class FileWatch : IAsyncDisposable
         if (log.Location.State == PathState.Missing)
         {
             store.Flush();
-            LocalDisk.Instance.CreateFolder(log.Location.Source);
-            log.Location.Reopen();
+            Recreate(log.Location);
         }
 
         while (log.FindLostSegment() is { } lost)
@@ -151,6 +175,8 @@ internal sealed partial class FileWatch : IAsyncDisposable
         {
             // The next check tries again. If the disk fails for good, the next write stops the node.
             var reason = OneLine.Of(failed);
+            _lostAt = _time.GetTimestamp();
+            _measures.LostLog ??= $"its files can't be checked or repaired: {reason}";
             if (_reported.Add(reason))
             {
                 LogFailed(_log, reason);

@@ -196,6 +196,7 @@ internal sealed partial class NodeHost(
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
             {
                 GatherLeaderlessRows = leaderless.StartBackupAsync,
+                OnCorruption = consensus.Suspect,
                 // A clean stop saves all applied rows, but an earlier crash may have left them behind the commit.
                 LacksEarlierWrites = () =>
                     (folder.WasLeftOpen || storage.Rows.Applied.Index < storage.CommittedBeforeStart)
@@ -351,7 +352,8 @@ internal sealed partial class NodeHost(
         {
             return new StartFault(
                 ExitCode.DataFolder,
-                $"the audit log {audit.Path} can't be written: {OneLine.Of(failed)}. Fix that, and start the node again"
+                $"the audit log {audit.Path} can't be written: {OneLine.Of(failed).TrimEnd('.')}. "
+                    + "Fix that, and start the node again"
             );
         }
     }

@@ -132,6 +132,69 @@ public sealed class LostFileTests : ClusterTests
         Assert.Contains($"is in use by process {Only.ProcessId}", second.Log.LastWords(), StringComparison.Ordinal);
     }
 
+    [Theory, Long, InlineData(false), InlineData(true)]
+    public async Task Backup_that_finds_corruption_leaves_the_only_voter_running(bool isScheduled)
+    {
+        var rows = await WriteAsync();
+        await Only.StopAsync();
+        var store = Path.Combine(Data, "store");
+        string[] schedule = isScheduled ? ["--backup-folder", Path.Combine(Cluster.Folder, "backups")] : [];
+        if (isScheduled)
+        {
+            BitRot.FlipRows(store, 0.5);
+        }
+
+        Only.StartWith(["--scrub-interval", "off", .. schedule]);
+        await Only.ReadyAsync();
+        if (!isScheduled)
+        {
+            await rows.RequireAsync(Only);
+            Array.ForEach(Directory.GetFiles(store, "*.sst"), File.Delete);
+            Assert.Equal("backup-failed", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/snapshot", null)).Code);
+            await rows.RequireAsync(Only);
+        }
+
+        await Only.SaysAsync("scrubbing has found");
+        Assert.Equal("too-few-copies", (await Only.Client.PutAsync("new", "1")).Code);
+    }
+
+    [Theory, Long, InlineData("log"), InlineData("leaderless/log")]
+    public async Task Deleted_target_of_a_linked_log_is_created_again(string name)
+    {
+        var rows = await WriteAsync();
+        await Only.StopAsync();
+        var (link, target) = (Path.Combine(Data, name), Path.Combine(Cluster.Folder, "target"));
+        Directory.Move(link, target);
+        Directory.CreateSymbolicLink(link, Path.GetRelativePath(Path.GetDirectoryName(link)!, target));
+        Only.Start();
+        await rows.RequireAsync(Only);
+
+        Only.Pause();
+        Directory.Delete(target, recursive: true);
+        Only.Resume();
+
+        await Only.SaysAsync("It is part of a write-ahead log");
+        await rows.WriteAsync(Only, "after");
+        Assert.Equal(1, (await KnownRows.MetricsAsync(Only))("scrub_damaged"));
+        await Only.StopAsync();
+        Only.Start();
+        await rows.RequireAsync(Only);
+    }
+
+    [Fact, Long]
+    public async Task Start_deletes_only_the_nodes_own_leftovers()
+    {
+        await Only.StopAsync();
+        string[] foreign = ["store.bak", "store.20270101", "store.1.old", "copy.mine"];
+        string[] all = [.. foreign, "store.7", "copy.1", "copy.2.tmp"];
+        Array.ForEach(all, name => Directory.CreateDirectory(Path.Combine(Data, name)));
+
+        Only.Start();
+        await Only.ReadyAsync();
+
+        Assert.Equal(foreign, all.Where(name => Directory.Exists(Path.Combine(Data, name))));
+    }
+
     private async Task<KnownRows> WriteAsync()
     {
         var rows = new KnownRows();

@@ -171,8 +171,7 @@ public sealed class SnapshotTests
         }
         else
         {
-            // Damage would end the node, which is this process.
-            check.SetException(new IOException("a block can't be read"));
+            check.SetException(new StorageException("rows", StorageFault.Corrupt, "a block is corrupt"));
             await Assert.ThrowsAsync<HttpRequestException>(() => body);
         }
     }

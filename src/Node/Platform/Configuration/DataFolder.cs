@@ -292,7 +292,7 @@ public sealed class DataFolder : IDisposable
     }
 
     private static StartFault Unusable(string path, Exception cause) =>
-        Fault(path, $"can't be used: {OneLine.Of(cause)}. Fix that, and start the node again");
+        Fault(path, $"can't be used: {OneLine.Of(cause).TrimEnd('.')}. Fix that, and start the node again");
 
     private static StartFault Fault(string path, string what) =>
         new(ExitCode.DataFolder, $"data folder {PinnedDirectory.Describe(path)} {what}");

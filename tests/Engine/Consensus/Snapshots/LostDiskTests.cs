@@ -186,6 +186,33 @@ public sealed class LostDiskTests : IDisposable
         Assert.Equal(ExitCode.Corrupt, code);
     }
 
+    [Fact]
+    public async Task Lost_log_leaves_the_applied_members_and_no_cancelled_ones()
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        await cluster.JoinAsync("n2", Promotion.Never, Cancellation);
+        await cluster.StopAsync("n1");
+        var data = cluster.FolderOf("n1");
+        await using (var crashed = await NodeStorage.OpenAsync(data, [cluster.Members[0]]))
+        {
+            var alone = crashed.Configurations.NewestUpTo(crashed.Log, index: 0).Configuration;
+            var cancelled = crashed.Newest with { Index = crashed.Log.LastIndex + 1, Configuration = alone };
+            crashed.Configurations.StorePending(cancelled);
+        }
+
+        await cluster.StartAsync("n1", members: [cluster.Members[0]]);
+        var leader = await cluster.LeaderAsync(Cancellation);
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Cancellation)
+        );
+        await cluster.StopAsync("n1");
+        Directory.Delete(Path.Combine(data, "log"), recursive: true);
+
+        await using var storage = await NodeStorage.OpenAsync(data, [cluster.Members[0]]);
+
+        Assert.Equal(2, storage.Committed.Configuration.Members.Length);
+    }
+
     /// <summary>A node that has voted, and has entries on its disk.</summary>
     private static async Task WriteAsync(string data, IEnumerable<Member> members, params string[] entries)
     {

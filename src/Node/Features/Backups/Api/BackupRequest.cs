@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Backups;
 
@@ -89,12 +88,7 @@ internal static class BackupRequest
                 await WaitForCheckAsync(backup, deadline.Remaining, request);
             }
         }
-        catch (Exception exception)
-            when (exception
-                    is IOException
-                        or UnauthorizedAccessException
-                        or StorageException { Fault: not StorageFault.Corrupt }
-            )
+        catch (Exception exception) when (request.Node.Get<BackupSource>().HandleFailure(exception))
         {
             await request.RejectAsync(new Problem(ProblemCode.BackupFailed, exception.Message) { Retryable = true });
             return;

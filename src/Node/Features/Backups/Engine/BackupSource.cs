@@ -72,6 +72,9 @@ public sealed class BackupSource(
     /// <summary>Whether the log has writes from before the node's start that the rows still lack.</summary>
     internal Func<bool> LacksEarlierWrites { get; init; } = static () => false;
 
+    /// <summary>Receives the corruption that a backup has found.</summary>
+    internal Action<StorageException>? OnCorruption { get; init; }
+
     /// <summary>The node and history that these backups belong to.</summary>
     internal BackupOwner Owner =>
         new(
@@ -91,6 +94,20 @@ public sealed class BackupSource(
     public void Leave() => _slots.Release();
 
     public void Dispose() => _slots.Dispose();
+
+    /// <summary>
+    /// Returns whether an exception is a failure of files, and reports corruption. Only the backup fails: the node may
+    /// have the last readable copy of its rows, so scrubbing decides whether it exits.
+    /// </summary>
+    internal bool HandleFailure(Exception failure)
+    {
+        if (failure is StorageException { Fault: StorageFault.Corrupt } corruption)
+        {
+            OnCorruption?.Invoke(corruption);
+        }
+
+        return failure is IOException or UnauthorizedAccessException or StorageException;
+    }
 
     /// <summary>Changes the status atomically, because two tasks contribute to it.</summary>
     internal void UpdateReport(Func<BackupReport, BackupReport> change)

@@ -1,7 +1,6 @@
 using Microsoft.Net.Http.Headers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Backups;
 
@@ -74,22 +73,11 @@ internal static class SendBackup
                 call.Response.AppendTrailer(Digest, digest);
             }
         }
-        catch (Exception broken)
-            when (broken
-                    is IOException
-                        or UnauthorizedAccessException
-                        or StorageException { Fault: not StorageFault.Corrupt }
-            )
+        catch (Exception broken) when (call.Node.Get<BackupSource>().HandleFailure(broken))
         {
             // Part of the backup was sent. Closing the connection leaves it without its end and its digest, so the
             // client notices.
             call.Abort();
-        }
-        catch (StorageException)
-        {
-            // The node ends over its damaged rows, and the client need not wait for that.
-            call.Abort();
-            throw;
         }
     }
 

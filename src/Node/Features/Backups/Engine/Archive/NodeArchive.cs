@@ -3,7 +3,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Backups.Age;
 using RaftCluster.Node.Platform.Faults;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Backups.Archive;
 
@@ -93,19 +92,8 @@ internal sealed partial class NodeArchive(
     /// </summary>
     public bool CanWriteMarker => ownership.CanWriteMarker;
 
-    /// <summary>
-    /// Whether a later attempt may succeed after this failure. If the node's own rows are corrupt, it exits here.
-    /// </summary>
-    public bool CanRetry(Exception failure)
-    {
-        if (failure is StorageException { Fault: StorageFault.Corrupt } fatal)
-        {
-            consensus.Fail(fatal);
-            return false;
-        }
-
-        return failure is IOException or UnauthorizedAccessException or StorageException or AgeKeyFileException;
-    }
+    /// <summary>Whether a later attempt may succeed after this failure. It also reports corruption.</summary>
+    public bool CanRetry(Exception failure) => source.HandleFailure(failure) || failure is AgeKeyFileException;
 
     /// <summary>Removes unfinished files, lists the history, and updates the ledger.</summary>
     /// <param name="listsAll">Whether old files are needed too. Otherwise an archive is listed only in part.</param>

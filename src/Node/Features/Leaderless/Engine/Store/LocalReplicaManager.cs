@@ -155,7 +155,13 @@ internal sealed partial class LocalReplicaManager(
     }
 
     private void DeleteInterruptedBackups() =>
-        Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
+        Array.ForEach(
+            Array.FindAll(
+                Directory.GetFiles(options.Data, $"{BackupPrefix}*"),
+                path => Guid.TryParseExact(Path.GetFileName(path)[BackupPrefix.Length..], "n", out _)
+            ),
+            File.Delete
+        );
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
     {
