@@ -198,10 +198,16 @@ internal static class RecoverCommand
             if (entry.LaterFailures > 0)
             {
                 yield return $"without entry {entry.Index}, {entry.LaterFailures} later transactions fail. "
-                    + "Their writes are lost, unless they also failed originally"
-                    + (
-                        entry.IsEstimated ? $". To try another number of revisions, use {Skip} {entry.Index}:COUNT" : ""
-                    );
+                    + "Their writes are lost, unless they also failed originally";
+            }
+
+            if (entry.DependentTransactions > 0 || entry.UncomparedEntries > 0)
+            {
+                yield return $"the number of revisions of entry {entry.Index} is an estimate, and the outcome of "
+                    + $"{entry.DependentTransactions} later transactions depends on it"
+                    + (entry.UncomparedEntries > 0 ? $" ({entry.UncomparedEntries} more entries were not checked)" : "")
+                    + ". A wrong number can lose acknowledged writes and apply rejected ones. "
+                    + $"To state the number, use {Skip} {entry.Index}:COUNT";
             }
         }
 

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -29,51 +30,80 @@ internal sealed partial class RecoveryTrial
         var wasApplied = sources.Exists(folder => folder.AppliedIndex >= index);
         var known =
             StatedRevisions[index] ?? (wasApplied && !entry.Payload.IsEmpty ? CountRevisions(log, index) : null);
-        var revisions = known ?? EstimateRevisions(log, entry, Math.Min(last, index + EntriesPerEstimate));
+        var compared = Math.Min(last, index + EntriesPerEstimate);
+        var (revisions, dependent) = known is { } count ? (count, 0) : EstimateRevisions(log, entry, compared);
         LeaveOut(Rows, entry, revisions);
         var isApplied = TryApply(Rows, log, last, out var failures);
         Skipped.Add(
             new(index, entry.Term, Describe(entry), wasApplied, revisions, IsEstimated: known is null, failures)
+            {
+                DependentTransactions = dependent,
+                UncomparedEntries = known is null
+                    ? ConditionalEntries(log, compared, Chosen.Last.Index).LongCount()
+                    : 0,
+            }
         );
         return isApplied;
     }
 
     private long? CountRevisions(SurvivingLog log, long index) =>
-        OnCopy(copy =>
+        OnCopy<long?>(copy =>
             Apply(copy, log, index, out _) is null
                 ? RowStore.PositionOf(copy).Revision - RowStore.PositionOf(Rows).Revision
                 : null
         );
 
-    /// <summary>Finds the number of revisions with which the fewest later transactions fail.</summary>
-    private long EstimateRevisions(SurvivingLog log, LogEntry entry, long last)
+    /// <summary>
+    /// Takes the likeliest number of revisions, unless another has more <see cref="RevisionEvidence"/>. Also counts the
+    /// later transactions whose outcome depends on that choice.
+    /// </summary>
+    private (long Revisions, int Dependent) EstimateRevisions(SurvivingLog log, LogEntry entry, long last)
     {
         // A corrupt entry was most likely one write, and one that can't be applied has made no revision.
         var likeliest = entry.Payload.IsEmpty ? 1 : 0;
-        var (best, fewest) = (likeliest, long.MaxValue);
-        foreach (var revisions in Enumerable.Range(0, MaxEstimate + 1).Prepend(likeliest).Distinct())
-        {
-            var failures = OnCopy(copy =>
-            {
-                LeaveOut(copy, entry, revisions);
-                return Apply(copy, log, last, out var count) is null ? count : null;
-            });
-            if (failures < fewest)
-            {
-                (best, fewest) = (revisions, failures.Value);
-            }
+        var before = RowStore.PositionOf(Rows).Revision;
 
-            // Null means that a later entry must be left out too, which the caller then reports.
-            if (failures is 0 or null)
+        // Null means that a later entry must be left out too, which the caller then reports.
+        if (!ConditionalEntries(log, entry.Index, last).Any() || Replay(likeliest) is not { } first)
+        {
+            return (likeliest, 0);
+        }
+
+        var (best, most) = (likeliest, first.Confirmed);
+        var dependent = new HashSet<int>();
+        foreach (var revisions in Enumerable.Range(0, MaxEstimate + 1).Except([likeliest]))
+        {
+            if (Replay(revisions) is { } other)
             {
-                break;
+                dependent.UnionWith(
+                    Enumerable.Range(0, first.Outcomes.Count).Where(at => first.Outcomes[at] != other.Outcomes[at])
+                );
+                (best, most) = other.Confirmed > most ? (revisions, other.Confirmed) : (best, most);
             }
         }
 
-        return best;
+        return (best, dependent.Count);
+
+        RevisionEvidence? Replay(int revisions) =>
+            OnCopy(copy =>
+            {
+                LeaveOut(copy, entry, revisions);
+                // A larger gap must not win merely because any revision could have been in it.
+                var evidence = new RevisionEvidence(unknownUpTo: before + Math.Min(revisions, likeliest));
+                return Apply(copy, log, last, out _, evidence) is null ? evidence : null;
+            });
     }
 
-    private long? OnCopy(Func<string, long?> measure)
+    private IEnumerable<LogEntry> ConditionalEntries(SurvivingLog log, long after, long last) =>
+        log.Read(after, last)
+            .Where(entry =>
+                entry is { Kind: LogEntryKind.Command, Payload.IsEmpty: false }
+                && !skips.Contains(entry.Index)
+                && Malformed.FindError(entry) is null
+                && RevisionEvidence.MayDependOnRevisions(entry.Payload.Span)
+            );
+
+    private T OnCopy<T>(Func<string, T> measure)
     {
         var copy = Path.Combine(_scratch, Path.GetRandomFileName());
         Copy(Rows, copy);

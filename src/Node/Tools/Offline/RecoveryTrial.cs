@@ -24,7 +24,14 @@ internal sealed record SkippedEntry(
     long Revisions,
     bool IsEstimated,
     long LaterFailures
-);
+)
+{
+    /// <summary>How many later transactions have another outcome with another estimate.</summary>
+    public int DependentTransactions { get; init; }
+
+    /// <summary>How many later entries with conditions the estimate has not examined.</summary>
+    public long UncomparedEntries { get; init; }
+}
 
 /// <summary>
 /// Builds the rows of the recovered cluster in a scratch folder, before anything is changed: it applies the chosen
@@ -195,7 +202,13 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     /// <summary>Applies the log up to an entry, and counts the transactions that fail.</summary>
     /// <returns>Why an entry can't be applied; null if all were.</returns>
-    private string? Apply(string folder, SurvivingLog log, long last, out long failures)
+    private string? Apply(
+        string folder,
+        SurvivingLog log,
+        long last,
+        out long failures,
+        RevisionEvidence? evidence = null
+    )
     {
         failures = 0;
         using var rows = RowStore.Open(folder);
@@ -204,7 +217,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             try
             {
                 var payload = entry.Kind == LogEntryKind.Command ? entry.Payload : default;
-                failures += rows.Apply(entry.Index, entry.Term, payload).Count(HasFailed);
+                var outcomes = rows.Apply(entry.Index, entry.Term, payload);
+                failures += outcomes.Count(HasFailed);
+                evidence?.Add(rows, payload.Span, outcomes);
             }
             catch (Exception broken) when (broken is not StorageException)
             {

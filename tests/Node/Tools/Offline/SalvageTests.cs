@@ -100,6 +100,37 @@ public sealed class SalvageTests : IDisposable
         await RecoversAllButAsync(180);
     }
 
+    [Theory, Long]
+    [InlineData("note", 3, 1)]
+    [InlineData("note", 3, 20)]
+    [InlineData("doc", 2, 1)]
+    public async Task Estimate_lets_no_lost_race_win_and_warns(string skipped, int stale, int races)
+    {
+        var data = Folders[0];
+        await LostCluster.MakeAsync(data, "n1", term: 1, entries: 1);
+        var last = stale + 1 + races;
+        await using (var storage = await NodeStorage.OpenAsync(data, LostCluster.Members, false, SegmentBytes))
+        {
+            storage.Folders.EndRebuild();
+            for (var index = 2; index <= last; index++)
+            {
+                var when = index > stale + 1 ? Precondition.RevisionIn(stale) : Precondition.None;
+                var put = Entries.Put(index == 2 ? skipped : "doc", $"{index}", when);
+                storage.Log.Append(1, LogEntryKind.Command, Entries.Entry(index, put));
+                Assert.True(await storage.Log.SyncAsync(index));
+            }
+        }
+
+        new CommitMarker(LocalDisk.Instance, data).Write(last, term: 1);
+        FlipEntry(data, 2);
+
+        var (_, said) = await RunAsync(["--skip-entry", "2"]);
+        Assert.Contains($"1 (estimated); {races} later", said, StringComparison.Ordinal);
+        Assert.Contains("the outcome of 1 later transactions depends on it", said, StringComparison.Ordinal);
+        await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
+        Assert.Equal($"{stale + 1}", recovered.Rows.Value("doc"));
+    }
+
     [Theory]
     [InlineData(1, true, "2", "1 (estimated); 0 later", "9")]
     [InlineData(3, true, "2", "3 (estimated); 0 later", "9")]
