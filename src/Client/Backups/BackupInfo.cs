@@ -12,6 +12,9 @@ public sealed record BackupInfo
     /// </summary>
     internal const int Format = 3;
 
+    private const int SegmentFormat = 4;
+    private const int PartialFormat = 5;
+
     // A header is the magic word (8 bytes), the format (4), the length of the JSON (4), the JSON of this record, and
     // the SHA-256 of all that.
     private const int FixedBytes = 8 + 4 + 4;
@@ -55,6 +58,15 @@ public sealed record BackupInfo
         init;
     }
 
+    /// <summary>
+    /// In a local backup, the leaderless tables that had too few replicas at its start, so that rows may be missing.
+    /// </summary>
+    public IReadOnlyList<string> IncompleteTables
+    {
+        get => field ?? [];
+        init;
+    }
+
     private static ReadOnlySpan<byte> Magic => "RAFTBKUP"u8;
 
     /// <summary>Reads the header from the start of a backup.</summary>
@@ -88,6 +100,12 @@ public sealed record BackupInfo
 
         var format = BinaryPrimitives.ReadInt32LittleEndian(start[8..]);
         var length = BinaryPrimitives.ReadInt32LittleEndian(start[12..]);
+        if (format is SegmentFormat or PartialFormat)
+        {
+            var kind = format == PartialFormat ? "a partial backup" : "a segment of an archive";
+            throw new InvalidDataException($"it is {kind}, and a complete backup is needed");
+        }
+
         if (format is < 1 or > Format)
         {
             throw new InvalidDataException($"it is of format {format}; this version reads 1 to {Format}");

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -345,7 +346,7 @@ internal sealed class BackupSave
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            error = $"--since '{text}' is neither a revision nor a backup: {unread.Message}";
+            error = $"--since '{text}' is neither a revision nor a backup to extend: {unread.Message}";
             return false;
         }
     }
@@ -369,7 +370,12 @@ internal sealed class BackupSave
                 : $"revision {info.Revision}";
         return $"saved {file}: {what} of cluster {info.ClusterId}, epoch {info.Epoch}, from {info.Node}\n"
             + $"state hash {info.StateHash}, {saved.Bytes} bytes, "
-            + $"SHA-256 {Convert.ToHexStringLower(saved.Sha256.Span)}";
+            + $"SHA-256 {Convert.ToHexStringLower(saved.Sha256.Span)}"
+            + string.Concat(
+                info.IncompleteTables.Select(table =>
+                    $"\nWARNING: too few replicas of {table} responded, so rows may be missing"
+                )
+            );
     }
 
     private static string JsonOf(string file, BackupResult saved) =>
@@ -384,7 +390,8 @@ internal sealed class BackupSave
                 saved.Info.Revision,
                 saved.Info.StateHash,
                 saved.Bytes,
-                Convert.ToHexStringLower(saved.Sha256.Span)
+                Convert.ToHexStringLower(saved.Sha256.Span),
+                saved.Info.IncompleteTables is [] ? null : saved.Info.IncompleteTables
             ),
             CliJson.Readable.BackupLine
         );
@@ -400,5 +407,6 @@ internal sealed record BackupLine(
     long Revision,
     string StateHash,
     long Bytes,
-    string Sha256
+    string Sha256,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] IReadOnlyList<string>? IncompleteTables
 );

@@ -23,11 +23,13 @@ internal static class ScratchNode
     /// <param name="context">The command.</param>
     /// <param name="parent">Where the folder is made; null for the system's temporary folder.</param>
     /// <param name="archive">The arguments of <c>backup restore</c> that name the archive and the target.</param>
+    /// <param name="table">The table that will be read.</param>
     /// <param name="read">Returns the exit code.</param>
     internal static async Task<int> RunAsync(
         CommandContext context,
         string? parent,
         string[] archive,
+        string table,
         Func<RaftClusterClient, Task<int>> read
     )
     {
@@ -47,10 +49,23 @@ internal static class ScratchNode
             var program = NodeProgram.Find();
             var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--keep-revision"]);
             start.RedirectStandardOutput = true;
-            var code = await WhileRunningAsync(start, restore => ShowRestoreAsync(context, restore));
+            var (code, isMissing) = await WhileRunningAsync(
+                start,
+                restore => ShowRestoreAsync(context, restore, table)
+            );
             if (code != 0)
             {
                 return context.Fail(ExitCodes.Local, "restore", "the archive was not restored, so nothing was written");
+            }
+
+            if (isMissing)
+            {
+                return context.Fail(
+                    ExitCodes.Unavailable,
+                    "partial-backup",
+                    $"this partial backup lacks the rows of {table}, so nothing was written",
+                    "Name the directory of the complete backups with --archive."
+                );
             }
 
             // Require a token, because other users of this machine can reach the port.
@@ -152,10 +167,16 @@ internal static class ScratchNode
     /// Waits for the restore and returns its exit code. Of its output, it prints only the lines that say how new the
     /// restored rows are. The others are about starting a cluster.
     /// </summary>
-    private static async Task<int> ShowRestoreAsync(CommandContext context, Process restore)
+    private static async Task<(int Code, bool IsTableMissing)> ShowRestoreAsync(
+        CommandContext context,
+        Process restore,
+        string table
+    )
     {
+        var isMissing = false;
         while (await restore.StandardOutput.ReadLineAsync(context.Cancellation) is { } line)
         {
+            isMissing |= line == $"missing    {table}";
             if (line.Split(' ')[0] is "reaches" or "leaderless")
             {
                 await context.Terminal.Error.WriteLineAsync(line);
@@ -163,7 +184,7 @@ internal static class ScratchNode
         }
 
         await restore.WaitForExitAsync(context.Cancellation);
-        return restore.ExitCode;
+        return (restore.ExitCode, isMissing);
     }
 
     /// <summary>Waits without a time limit, because the node first imports the tables without a leader.</summary>

@@ -170,6 +170,7 @@ internal static class UndoCommand
                         .. Without(ToTime, ToRevision),
                         toTime is null ? $"{ToRevision}={toRevision}" : $"{ToTime}={toTime:O}",
                     ],
+                    run.Table,
                     async restored => await read(await run.OpenAsync(restored))
                 );
 

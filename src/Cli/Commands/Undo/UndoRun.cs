@@ -20,7 +20,7 @@ internal sealed class UndoRun(
     bool withIndexes
 )
 {
-    private string Table => plan.Table!;
+    internal string Table => plan.Table!;
 
     internal Task<UndoSource> OpenAsync(RaftClusterClient cluster, long? revision = null) =>
         UndoSource.OpenAsync(cluster, revision, plan, context.Cancellation);

@@ -41,6 +41,14 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             );
         }
 
+        if (chain.Backups[^1] is { Header.IncompleteTables: { IsDefault: false } incomplete } local)
+        {
+            error.WriteLine(
+                $"raftcluster-node: {local.Input.Name} is a local backup, so rows may be missing"
+                    + (incomplete.IsEmpty ? "" : $": it reached too few replicas of {string.Join(", ", incomplete)}")
+            );
+        }
+
         // These are the placed tables whose rows were left out.
         foreach (var table in restored.PostponedTables)
         {

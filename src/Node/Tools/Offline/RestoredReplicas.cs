@@ -19,6 +19,12 @@ internal sealed record RestoredTable(string Name, long Rows, string? File)
     /// was dropped in between, later rows show null in it, so the restore warns.
     /// </summary>
     public bool MayLackColumns { get; init; }
+
+    /// <summary>Whether it comes from a local backup that reached too few of its replicas.</summary>
+    public bool MayLackRows { get; init; }
+
+    /// <summary>Whether a partial backup has left it out.</summary>
+    public bool IsMissing { get; init; }
 }
 
 /// <summary>
@@ -49,7 +55,7 @@ internal static class RestoredReplicas
         // A shortcut: the restored store is exactly that of the last backup, which has no table without a leader.
         // Segments, the small files with later revisions, could have created one.
         var endsAtLastBackup = restoresAllOfLast && chain.Segments == 0;
-        if (endsAtLastBackup && !File.Exists(lastRows))
+        if (endsAtLastBackup && !last.Header.HasLeaderlessRows && !File.Exists(lastRows))
         {
             File.Delete(earlierRows);
             return [];
@@ -87,7 +93,10 @@ internal static class RestoredReplicas
             if (fromEarlier.Contains(table.Created))
             {
                 var earlierCount = earlierCounts.GetValueOrDefault(table.Created);
-                return new RestoredTable(table.Name, earlierCount, chain.Backups[^2].Input.Name);
+                return new RestoredTable(table.Name, earlierCount, chain.Backups[^2].Input.Name)
+                {
+                    MayLackRows = IsIncompleteIn(chain.Backups[^2].Header, table),
+                };
             }
 
             var isInBackup = IsInLastBackup(table);
@@ -95,6 +104,8 @@ internal static class RestoredReplicas
             return new RestoredTable(table.Name, count, isInBackup ? last.Input.Name : null)
             {
                 MayLackColumns = !restoresAllOfLast && isInBackup && HasRequiredColumn(table.Definition),
+                MayLackRows = IsIncompleteIn(last.Header, table),
+                IsMissing = !last.Header.Missing.IsDefault && last.Header.Missing.Any(one => one.Id == table.Created),
             };
         }
     }
@@ -113,6 +124,9 @@ internal static class RestoredReplicas
         BackupRows.WriteRows(chain.Backups[^1].Input, file, table => !placed.ContainsKey(table));
         return [.. placed.Values];
     }
+
+    private static bool IsIncompleteIn(BackupHeader header, Table table) =>
+        !header.IncompleteTables.IsDefault && header.IncompleteTables.Contains(table.Name);
 
     private static bool HasRequiredColumn(TableDefinition definition) =>
         !definition.IsFree && definition.Columns.Any(static column => !column.Nullable);

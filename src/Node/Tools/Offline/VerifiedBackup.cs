@@ -108,7 +108,16 @@ internal static class VerifiedBackup
     {
         foreach (var table in leaderless.Where(table => table.File is not null))
         {
-            output.WriteLine($"leaderless {table.Name}: {table.Rows} rows, as they were when {table.File} was made");
+            output.WriteLine(
+                $"leaderless {table.Name}: {table.Rows} rows, as they were when {table.File} was made"
+                    + (table.MayLackRows ? "; too few replicas responded, so rows may be missing" : "")
+            );
+        }
+
+        // 'raftctl undo' reads these lines.
+        foreach (var table in leaderless.Where(table => table.IsMissing))
+        {
+            output.WriteLine($"missing    {table.Name}");
         }
     }
 
@@ -162,7 +171,11 @@ internal static class VerifiedBackup
         {
             { Missing.IsDefault: false } =>
                 $"; PARTIAL, without the rows of {string.Join(", ", header.Missing.Select(table => table.Name))}",
-            { HasLeaderlessRows: true } => "; all rows of the tables without a leader",
+            { IncompleteTables.IsDefaultOrEmpty: false } =>
+                $"; LOCAL, with too few replicas of {string.Join(", ", header.IncompleteTables)}: rows may be missing",
+            { IncompleteTables.IsDefault: false } => "; LOCAL: rows may be missing",
+            // Earlier releases did not mark local backups, so this can't promise all rows.
+            { HasLeaderlessRows: true } => "; with leaderless tables",
             _ => "",
         };
         output.WriteLine($"kind       {kind}{leaderless}");

@@ -119,6 +119,13 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ImmutableArray<MissingTable> Missing { get; init; }
 
+    /// <summary>
+    /// In a local backup, the leaderless tables that had too few replicas at its start; otherwise the default. Even an
+    /// empty list proves nothing, because a local backup continues when a replica fails.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<string> IncompleteTables { get; init; }
+
     /// <summary>Whether etcd's clients have used the cluster.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool EtcdClients { get; init; }

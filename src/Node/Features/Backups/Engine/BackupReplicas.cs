@@ -29,10 +29,12 @@ internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file, Time
             {
                 Leaderless = rows.Tables,
                 Missing = Missing,
+                IncompleteTables = rows.IncompleteTables,
             }
             : header with
             {
                 Files = header.Files.IsDefault ? [file.File] : header.Files.Add(file.File),
+                IncompleteTables = rows.IncompleteTables,
             };
 
     /// <summary>Writes the part.</summary>

@@ -11,6 +11,9 @@ internal interface IReplicaRows
     /// <summary>The tables, each identified by the revision that created it.</summary>
     ImmutableArray<long> Tables { get; }
 
+    /// <inheritdoc cref="BackupHeader.IncompleteTables"/>
+    ImmutableArray<string> IncompleteTables => default;
+
     /// <summary>
     /// Reads the rows, a page at a time. A page may be empty, and is valid until the next is requested.
     /// </summary>

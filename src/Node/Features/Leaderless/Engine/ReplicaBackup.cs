@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
@@ -30,6 +31,10 @@ internal sealed class ReplicaBackup : IReplicaRows
 
     private const int TablesCheckedAtOnce = 16;
 
+    /// <summary>How long a silent voter may delay the start of a local backup.</summary>
+    private static readonly TimeSpan _localPingWait = TimeSpan.FromMilliseconds(250);
+
+    private readonly ConcurrentDictionary<string, bool> _incomplete = new();
     private readonly LeaderlessServices _services;
     private readonly RowPages _pages;
     private readonly ReplicaServer _server;
@@ -74,6 +79,9 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// <summary>The ids of the tables. A table's id is the revision that created it.</summary>
     public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
 
+    public ImmutableArray<string> IncompleteTables =>
+        _acceptsMinority ? [.. _incomplete.Keys.Order(StringComparer.Ordinal)] : default(ImmutableArray<string>);
+
     /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
     /// <param name="isLocal">Whether fewer replicas than a majority are enough.</param>
     /// <returns>Null when there are no such tables.</returns>
@@ -102,6 +110,11 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
 
         var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
+        if (isLocal)
+        {
+            await Task.WhenAny(Task.WhenAll(backup._pings), Task.Delay(_localPingWait, services.Time, stop));
+        }
+
         var errors = new List<string?>();
         foreach (var chunk in Enumerable.Range(0, tables.Length).Chunk(TablesCheckedAtOnce))
         {
@@ -328,14 +341,14 @@ internal sealed class ReplicaBackup : IReplicaRows
         ThrowIfDropped(table);
 
         // A restore can leave out the rows of placed tables, to load them later. Until then they would be missing here.
-        if (!_acceptsMinority && _services.Layouts.Of(table.Created) is { IsLoading: true })
+        if (_services.Layouts.Of(table.Created) is { IsLoading: true } && !TryAcceptIncomplete(table))
         {
             throw new IOException(
                 $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first"
             );
         }
 
-        if (!_acceptsMinority && page.CheckQuorums(new RowOptions(R: OwnersNeededFor(table))) is { } few)
+        if (page.CheckQuorums(new RowOptions(R: OwnersNeededFor(table))) is { } few && !TryAcceptIncomplete(table))
         {
             throw new IOException(
                 $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, "
@@ -367,13 +380,20 @@ internal sealed class ReplicaBackup : IReplicaRows
 
     private Task<ReplicaResponse[]?>[] PendingPings() => Array.FindAll(_pings, ping => !ping.IsCompleted);
 
-    private bool HasEnoughReplicas(int tableIndex) => AreEnough(CountUsableReplicas(tableIndex));
+    private bool HasEnoughReplicas(int tableIndex) => _acceptsMinority || IsMajority(CountUsableReplicas(tableIndex));
 
-    private bool AreEnough(int replicas) => _acceptsMinority || replicas >= _services.Gossip.Membership.Majority;
+    private bool IsMajority(int replicas) => replicas >= _services.Gossip.Membership.Majority;
+
+    /// <summary>Records that a table may lack rows, and returns whether the backup may continue.</summary>
+    private bool TryAcceptIncomplete(Table table)
+    {
+        _incomplete[table.Name] = true;
+        return _acceptsMinority;
+    }
 
     private void ThrowIfTooFew(Table table, int replicas)
     {
-        if (!AreEnough(replicas))
+        if (!IsMajority(replicas) && !TryAcceptIncomplete(table))
         {
             // Replicas reject a dropped table, which looks as if too few had responded.
             ThrowIfDropped(table);
