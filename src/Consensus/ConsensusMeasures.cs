@@ -39,7 +39,7 @@ public sealed class ConsensusMeasures
     /// <summary>The same for its replica of the leaderless tables.</summary>
     internal string? CorruptOnlyReplica { get; set; }
 
-    /// <summary>Describes the recent loss of a log segment in use, or a failed repair of a file; null for none.</summary>
+    /// <summary>Describes the recent loss of a log segment in use, or a failed repair; null for none.</summary>
     internal string? LostLog { get; set; }
 
     /// <summary>The members for which this leader has stopped holding its log, until they catch up.</summary>

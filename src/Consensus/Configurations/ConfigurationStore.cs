@@ -203,7 +203,7 @@ internal sealed class ConfigurationStore
     }
 
     /// <summary>
-    /// Called before the first entry of a term is applied. Drops the configurations of earlier terms that the log lacks:
+    /// Called before a term's first entry is applied. Drops the configurations of earlier terms that the log lacks:
     /// they can never be committed, and <see cref="KeepApplied"/> could not tell them from those that were.
     /// </summary>
     public void DropCancelled(IRaftLog log, long term)
