@@ -240,6 +240,7 @@ internal sealed partial class PeerServer(
             hello.From,
             hello.Process,
             hello.Configuration,
+            isCommitted: hello.LogReport.Committed.Index >= hello.Configuration,
             isHandshakeOnly: hello.Channel == PeerChannel.Timing,
             connection.ConnectionClosed
         );

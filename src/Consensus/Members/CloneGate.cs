@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Raft;
@@ -31,14 +32,19 @@ internal sealed class CloneGate(
     // The caller that a probe has cleared. That holds until the link reaches another process.
     private readonly ConditionalWeakTable<PeerMember, ProcessStamp> _cleared = [];
 
+    // Callers of unknown names that are served because this node was not current.
+    private readonly ConcurrentDictionary<string, ProcessStamp> _newcomers = [];
+
     /// <summary>Checks a caller. This precedes each request, because its original may return at any time.</summary>
     /// <param name="knownIndex">The index of the newest configuration that the caller knows.</param>
+    /// <param name="isCommitted">Whether the caller knows that configuration to be committed.</param>
     /// <param name="isHandshakeOnly">Whether it sends no requests, as when a moved node introduces itself.</param>
     /// <returns>Null if the caller is served.</returns>
     public ValueTask<CloneRejection?> CheckAsync(
         string name,
         ProcessStamp caller,
         long knownIndex,
+        bool isCommitted,
         bool isHandshakeOnly,
         CancellationToken token
     )
@@ -49,7 +55,14 @@ internal sealed class CloneGate(
             return default;
         }
 #endif
-        if (peers.Find(name) is not { Link: { } link } peer || link.Process == caller)
+        if (peers.Find(name) is not { } peer)
+        {
+            return knownIndex > callers.NewestIndex && _newcomers.GetValueOrDefault(name) != caller
+                ? new(CheckNewcomerAsync(name, caller, knownIndex, isCommitted).WaitAsync(token))
+                : default;
+        }
+
+        if (peer.Link is not { } link || link.Process == caller)
         {
             return default;
         }
@@ -90,6 +103,25 @@ internal sealed class CloneGate(
 
         _cleared.AddOrUpdate(peer, caller);
         return null;
+    }
+
+    private async Task<CloneRejection?> CheckNewcomerAsync(
+        string name,
+        ProcessStamp caller,
+        long knownIndex,
+        bool isCommitted
+    )
+    {
+        if (!await IsCurrentAsync())
+        {
+            _newcomers[name] = caller;
+            return null;
+        }
+
+        _newcomers.Clear();
+        return knownIndex > callers.NewestIndex
+            ? new CloneRejection(ExclusionMessages.MemberOfCopy(name), IsFinal: isCommitted)
+            : null;
     }
 
     private bool IsSettled(PeerMember peer) =>

@@ -86,20 +86,27 @@ internal sealed partial class CoreCluster
     /// <summary>A copy calls that has moved in a cluster of copies, so its configuration looks newer.</summary>
     private async Task MeetIsolatedCloneAsync(Schedule schedule, int[] voters)
     {
-        var name = History.NameOf(voters[0]);
-        await RequireRejectionAsync(isFinal: true);
+        await RequireRejectionAsync(History.NameOf(Spare), isFinal: true);
+        await RequireRejectionAsync(History.NameOf(voters[0]), isFinal: true);
         schedule.Do("stops", [voters[0]], Kill);
         await schedule.RequireProgressAsync(voters[1..]);
-        await RequireRejectionAsync(isFinal: false);
+        await RequireRejectionAsync(History.NameOf(voters[0]), isFinal: false);
 
-        async Task RequireRejectionAsync(bool isFinal)
+        async Task RequireRejectionAsync(string name, bool isFinal)
         {
             // The network may lose the confirmation of the leader.
             for (var turn = 0; turn < Bound; turn++)
             {
                 var clone = ProcessStamp.Draw(_members[Spare] with { Id = name });
                 var gate = _nodes[voters[1]]!.Core.Clones;
-                var rejection = await gate.CheckAsync(name, clone, long.MaxValue, isHandshakeOnly: false, default);
+                var rejection = await gate.CheckAsync(
+                    name,
+                    clone,
+                    long.MaxValue,
+                    isCommitted: true,
+                    isHandshakeOnly: false,
+                    default
+                );
                 if (rejection?.IsFinal == isFinal)
                 {
                     return;

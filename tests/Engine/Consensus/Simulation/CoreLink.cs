@@ -112,6 +112,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
             from.Name,
             caller.Claim.Process,
             caller.Callers.NewestIndex,
+            isCommitted: caller.Callers.Committed.Index == caller.Callers.NewestIndex,
             isHandshakeOnly,
             CancellationToken.None
         );
