@@ -131,7 +131,7 @@ public sealed class SalvageTests : IDisposable
         Assert.Equal($"{stale + 1}", recovered.Rows.Value("doc"));
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(1, true, "2", "1 (estimated); 0 later", "9")]
     [InlineData(3, true, "2", "3 (estimated); 0 later", "9")]
     [InlineData(40, false, "2", "40; 0 later", "9")]
