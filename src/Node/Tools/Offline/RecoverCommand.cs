@@ -201,6 +201,11 @@ internal static class RecoverCommand
                     + "Their writes are lost, unless they also failed originally";
             }
 
+            if (entry is { WasApplied: true, Revisions: > 0 })
+            {
+                yield return $"a conditional write that was rejected because of entry {entry.Index} now succeeds";
+            }
+
             if (entry.DependentTransactions > 0 || entry.UncomparedEntries > 0)
             {
                 yield return $"the number of revisions of entry {entry.Index} is an estimate, and the outcome of "
