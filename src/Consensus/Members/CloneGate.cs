@@ -96,7 +96,11 @@ internal sealed class CloneGate(
 
         // Only an election needs a member whose move is not committed. The leader learns of the move over HTTP.
         var isElsewhere = original is null && caller.Contradicts(peer.Member);
-        if (isElsewhere && await IsCurrentAsync() && IsSettled(peer) && peer.Link.Process != caller)
+        if (
+            isElsewhere
+            && ((await IsCurrentAsync() && IsSettled(peer)) || await DoesKnownVoterLeadAsync())
+            && peer.Link.Process != caller
+        )
         {
             return new CloneRejection($"{peer.Member.Id} has not been moved from {peer.Member.Peer}", IsFinal: false);
         }
@@ -114,6 +118,11 @@ internal sealed class CloneGate(
     {
         if (!await IsCurrentAsync())
         {
+            if (await DoesKnownVoterLeadAsync())
+            {
+                return new CloneRejection($"{name} is not known as a member yet", IsFinal: false);
+            }
+
             _newcomers[name] = caller;
             return null;
         }
@@ -123,6 +132,10 @@ internal sealed class CloneGate(
             ? new CloneRejection(ExclusionMessages.MemberOfCopy(name), IsFinal: isCommitted)
             : null;
     }
+
+    // A voter that has just started must wait for such a leader, or whoever calls first would lead it.
+    private async Task<bool> DoesKnownVoterLeadAsync() =>
+        peers.LocalVotes && await readIndex.FindsLeaderAmongAsync(peers.Others.Select(voter => voter.Link!));
 
     private bool IsSettled(PeerMember peer) =>
         callers.NewestIndex == callers.Committed.Index && !peer.IsClosed && callers.Find(peer.Member.Id) == peer.Member;
