@@ -201,7 +201,7 @@ internal static class RecoverCommand
                     + "Their writes are lost, unless they also failed originally";
             }
 
-            if (entry is { WasApplied: true, Revisions: > 0 })
+            if (entry.Revisions > 0)
             {
                 yield return $"a conditional write that was rejected because of entry {entry.Index} now succeeds";
             }

@@ -28,9 +28,10 @@ public sealed class DeadVoterTests
         await n1.UntilAsync("GET /v1/members", list => RolesIn(list) == "n1 voter, n2 voter, n3 voter");
         await n1.DoAsync($"PUT /v1/tables/t {{'leaderless':{table}}}");
         await n3.DoAsync("PUT /v1/tables/t/rows/a?w=all {}");
+        using var http = new HttpClient { BaseAddress = n1.Self.Url };
         foreach (var weak in new[] { "w=1", "sloppy=true" })
         {
-            var written = await n1.UntilAsync($"PUT /v1/tables/t/rows/a?{weak} {{}}", answer => answer.Status < 500);
+            var written = await TestNode.SendAsync(http, "PUT", $"/v1/tables/t/rows/a?{weak}", "{}"u8.ToArray(), []);
             Assert.Equal(step == "remove", written.Status == 400);
         }
 
