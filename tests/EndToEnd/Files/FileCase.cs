@@ -211,7 +211,7 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
         var checks = await Task.WhenAll(swept.Affected.Select(node => KnownRows.TrySendAsync(node, "/readyz")));
         var (rebuilding, refilling) = (Failing("rebuilt"), Failing("copies"));
         return checks.Contains(null) ? null
-            : rebuilding > 1 ? NeedsRecovery
+            : rebuilding > 1 && rebuilding == checks.Length ? NeedsRecovery
             : refilling > 1 && swept.Affected.All(HasLostReplica) ? NeedsMerge
             : rebuilding + refilling == 0 && await _rows.AreServedAsync(swept.First) ? Serves
             : null;
