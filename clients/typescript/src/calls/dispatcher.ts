@@ -23,8 +23,8 @@ export interface ClientOptions {
   /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
   currentToken?: CurrentToken
   /**
-   * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only if taking turns
-   * would take more than 250 ms. With `false` they never do.
+   * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only if they return
+   * different tokens, or if a call would risk its timeout. With `false` they never do.
    */
   overlapCurrentToken?: boolean
   /** Is called when `status` changes. */
@@ -148,7 +148,10 @@ export class Dispatcher {
       if (isSessionRejected && session.token === held) session.restart(reply?.headers.get('Raft-Session'))
       if (reply) this.#observe(call, node, reply, held)
       if (reply && isSuccess(reply)) {
-        const obstacle = reply.stream ? undefined : await within(owner.findObstacle(), deadline - now(), call.signal)
+        const { signal } = call
+        const obstacle = reply.stream
+          ? undefined
+          : await within(owner.findObstacle({ deadline, signal }), deadline - now(), signal)
         if (obstacle?.cause instanceof SignedOut) throw failures.withheld(obstacle.cause)
         return { ...reply, node, stream: this.#whileSignedIn(reply.stream, owner) }
       }
@@ -222,7 +225,7 @@ export class Dispatcher {
 
   /** The token for the next attempt. It throws if there is to be no attempt. */
   async #token(call: Call, owner: Owner, rejected: string | undefined, deadline: number, failures: Failures) {
-    const asked = owner.token(rejected, failures.isOpen, deadline).then(token => ({ token }))
+    const asked = owner.token(rejected, failures.isOpen, { deadline, signal: call.signal }).then(token => ({ token }))
     const found = await within(asked, deadline - now(), call.signal).catch((cause: unknown) => {
       // The status is about whoever is signed in now.
       if (!(cause instanceof SignedOut)) this.status.set(hasNoNetwork() ? 'offline' : 'no-token')

@@ -1,5 +1,6 @@
 import { claimsOf } from './jwt.js'
 import { type Run, SignedOut, type Tokens } from './tokens.js'
+import type { WaitLimit } from './turns.js'
 
 const GONE = 'the user who began this has signed out'
 
@@ -36,9 +37,9 @@ export class Owner {
    * The user's current token. It throws `SignedOut` while that user is not signed in.
    * @param isRetry An attempt may have been applied. Another subject would miss the stored outcome of that write.
    */
-  async token(rejected?: string, isRetry = false, deadline = Infinity): Promise<string | undefined> {
+  async token(rejected?: string, isRetry = false, limit?: WaitLimit): Promise<string | undefined> {
     const tokens = this.#tokens
-    const token = await tokens.get(rejected, deadline).catch((failure: unknown) => {
+    const token = await tokens.get(rejected, limit).catch((failure: unknown) => {
       throw this.#signOuts === tokens.signOuts ? failure : new SignedOut(GONE)
     })
     const wasForgotten = this.#signOuts !== tokens.signOuts
@@ -57,7 +58,8 @@ export class Owner {
   }
 
   /** Why the app may not be shown a response now; nothing if it may. */
-  async findObstacle(): Promise<{ cause: unknown } | undefined> {
-    return this.#tokens.tracksUser ? this.token().then(() => undefined, (cause: unknown) => ({ cause })) : undefined
+  async findObstacle(limit?: WaitLimit): Promise<{ cause: unknown } | undefined> {
+    if (!this.#tokens.tracksUser) return undefined
+    return this.token(undefined, false, limit).then(() => undefined, (cause: unknown) => ({ cause }))
   }
 }

@@ -1,6 +1,6 @@
 import { type Claims, claimsOf, NodeClock } from './jwt.js'
 import { now, sleep, within } from './time.js'
-import { Turns } from './turns.js'
+import { Turns, type WaitLimit } from './turns.js'
 
 /**
  * Returns a token. The client calls it for the first request, before a JWT expires, and when a node rejects the token.
@@ -97,10 +97,10 @@ export class Tokens {
     return repeated === user ? earlier : user
   }
 
-  /** @param deadline When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
-  async get(rejected?: string, deadline = Infinity): Promise<string | undefined> {
+  /** @param limit When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
+  async get(rejected?: string, limit: WaitLimit = { deadline: Infinity }): Promise<string | undefined> {
     if (!this.#provider) return this.#token
-    if (!this.#caches && !this.#isOnDevice) return this.#getOwn(rejected, deadline)
+    if (!this.#caches && !this.#isOnDevice) return this.#getOwn(rejected, limit)
     const isUsable = this.#token !== undefined && this.#token !== rejected && this.#left() > 0
     if (this.#caches && isUsable) {
       // A provider that is slow or down delays no call while the token lasts.
@@ -163,9 +163,9 @@ export class Tokens {
   }
 
   /** Runs the callback for this caller only. Callers that need the same token replaced form a group. */
-  async #getOwn(rejected: string | undefined, deadline: number, group: unknown = rejected): Promise<string> {
-    const { token, isStale } = await this.#turns.take(group, deadline, async isAlone => {
-      if (now() > deadline) throw new Error('it did not return in time')
+  async #getOwn(rejected: string | undefined, limit: WaitLimit, group: unknown = rejected): Promise<string> {
+    const { token, isStale } = await this.#turns.take(group, limit, async isAlone => {
+      if (now() > limit.deadline) throw new Error('it did not return in time')
       if (isAlone) return { token: await this.#renewOnce(rejected), isStale: false }
       const signOuts = this.#signOuts
       const token = await this.#ask(undefined)
@@ -173,7 +173,7 @@ export class Tokens {
     })
 
     // If its group's turn has not helped, the caller needs one alone.
-    return isStale ? this.#getOwn(rejected, deadline, group === undefined ? token : Symbol()) : token
+    return isStale ? this.#getOwn(rejected, limit, group === undefined ? token : Symbol()) : token
   }
 
   /** Shares a run. A run of `currentToken` that has started may name an earlier user, so callers share the next. */

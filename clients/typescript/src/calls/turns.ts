@@ -1,7 +1,11 @@
+import { claimsOf } from './jwt.js'
 import { now } from './time.js'
 
-/** The milliseconds that taking turns is expected to add to a wait at most. It ends after twice as many. */
-const MAXIMUM_DELAY = 250
+/** The most milliseconds that a caller waits for a turn of its own. */
+const MAXIMUM_DELAY = 2000
+
+/** The same for a caller with a signal, which may hide a short timeout. */
+const MAXIMUM_DELAY_WITH_SIGNAL = 250
 
 /** The part of its remaining time that a caller can spare for one wait. A call has up to five. */
 const SPARE_TIME = 1 / 8
@@ -9,39 +13,50 @@ const SPARE_TIME = 1 / 8
 /** The usual duration is the shortest of so many runs, so that the slow run of a refresh does not count. */
 const TIMED_RUNS = 5
 
+/** What ends a caller's wait. */
+export interface WaitLimit {
+  deadline: number
+  signal?: AbortSignal | undefined
+}
+
 interface Waiter {
   group: unknown
-  maximumDelay: number
-  /** Resolves to whether the work has succeeded. */
-  run(isAlone: boolean): Promise<boolean>
+  dueAt: number
+  /** Resolves to the token, or to nothing if the work has failed. */
+  run(isAlone: boolean): Promise<string | undefined>
 }
 
 /**
- * Orders the runs of a callback that caches. The first in line runs alone, and fills the cache. If it succeeds, the
- * others follow one by one, because the cache can expire at any of them. If that would take too long, they run
- * together.
+ * Orders the runs of a callback that caches a token. They take turns, the most urgent first, because any of them may
+ * refresh it. Those that wait run together in two cases:
+ * - Two successive runs return different tokens. The token has just been refreshed, or each caller has its own.
+ * - Turns would make a caller risk its timeout.
  */
 export class Turns {
   #waiting: Waiter[] = []
   #isBusy = false
   #durations: number[] = []
 
-  /** @param overlaps Whether the others always run together, or never. */
+  /** @param overlaps Whether those that wait always run together, or never. */
   constructor(readonly overlaps: boolean | undefined) {}
 
   /**
    * Runs `work` in its caller's asynchronous context, which `then` keeps.
    * @param group If given, the work runs beside others only after work of the same group has run alone.
    */
-  take<T>(group: unknown, deadline: number, work: (isAlone: boolean) => Promise<T>): Promise<T> {
+  take<T extends { token: string }>(group: unknown, limit: WaitLimit, work: (isAlone: boolean) => Promise<T>) {
     let start: (isAlone: boolean) => void
     const result = new Promise<boolean>(resolve => start = resolve).then(work)
-    this.#waiting.push({
+    const maximumDelay = limit.signal ? MAXIMUM_DELAY_WITH_SIGNAL : MAXIMUM_DELAY
+    const dueAt = now() + Math.min(maximumDelay, (limit.deadline - now()) * SPARE_TIME)
+    let place = this.#waiting.length
+    while (dueAt < (this.#waiting[place - 1]?.dueAt ?? -Infinity)) place--
+    this.#waiting.splice(place, 0, {
       group,
-      maximumDelay: Math.min(MAXIMUM_DELAY, (deadline - now()) * SPARE_TIME),
+      dueAt,
       run(isAlone) {
         start(isAlone)
-        return result.then(() => true, () => false)
+        return result.then(({ token }) => token, () => undefined)
       },
     })
     if (!this.#isBusy) void this.#drain()
@@ -50,41 +65,33 @@ export class Turns {
 
   async #drain(): Promise<void> {
     this.#isBusy = true
+    let previous: string | undefined
+    let servesManyUsers = false
     for (let first = this.#waiting.shift(); first; first = this.#waiting.shift()) {
-      if (!await this.#time(first, true)) continue
-      const follows = ({ group }: Waiter) => group === undefined || group === first.group
-      const followers = this.#waiting.filter(follows)
-      this.#waiting = this.#waiting.filter(waiter => !follows(waiter))
-      await this.#follow(followers)
+      const start = now()
+      const token = await first.run(true)
+      if (token === undefined) continue
+      this.#durations = [...this.#durations, now() - start].slice(-TIMED_RUNS)
+      const isLate = this.#isLate(0) || this.#isLate(this.#waiting.length - 1)
+      const hasChanged = token !== (previous ?? token)
+      servesManyUsers ||= hasChanged && claimsOf(token).user !== claimsOf(previous).user
+      if (this.overlaps ?? (isLate || hasChanged || servesManyUsers)) await this.#runTogether(first.group)
+      previous = token
     }
     this.#isBusy = false
   }
 
-  async #follow(waiters: Waiter[]): Promise<void> {
-    const maximumDelay = waiters.reduce((least, waiter) => Math.min(least, waiter.maximumDelay), Infinity)
-    const start = now()
-    // The longest run may be a refresh, for which all callers must wait anyway.
-    let longest = 0
-    for (const [index, waiter] of waiters.entries()) {
-      const isSlow = this.#usualDuration() * waiters.length > maximumDelay || now() - start - longest > 2 * maximumDelay
-      if (this.overlaps ?? isSlow) {
-        await Promise.all(waiters.slice(index).map(other => other.run(false)))
-        return
-      }
-      await this.#time(waiter, false)
-      longest = Math.max(longest, this.#durations.at(-1) ?? 0)
-    }
+  async #runTogether(servedGroup: unknown): Promise<void> {
+    const follows = ({ group }: Waiter) => group === undefined || group === servedGroup
+    const followers = this.#waiting.filter(follows)
+    this.#waiting = this.#waiting.filter(waiter => !follows(waiter))
+    await Promise.all(followers.map(waiter => waiter.run(false)))
   }
 
-  async #time(waiter: Waiter, isAlone: boolean): Promise<boolean> {
-    const start = now()
-    const hasSucceeded = await waiter.run(isAlone)
-    if (hasSucceeded) this.#durations = [...this.#durations, now() - start].slice(-TIMED_RUNS)
-    return hasSucceeded
-  }
-
-  /** The first run tells nothing, because it fills the cache. */
-  #usualDuration(): number {
-    return this.#durations.length > 1 ? Math.min(...this.#durations) : 0
+  /** Whether the waiter at this place would get its turn too late. */
+  #isLate(place: number): boolean {
+    // The first run tells nothing, because it fills the cache.
+    const usualDuration = this.#durations.length > 1 ? Math.min(...this.#durations) : 0
+    return now() + place * usualDuration > (this.#waiting[place]?.dueAt ?? Infinity)
   }
 }

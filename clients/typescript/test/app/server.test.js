@@ -89,7 +89,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
       const { sub, n } = JSON.parse(atob(headers.get('Authorization').split('.')[1]))
       return n ? Response.json({ sub }) : problem(401, 'unauthenticated')
     }
-    const table = clientOf(node, { currentToken, overlapCurrentToken: true }).table('t')
+    const table = clientOf(node, { currentToken, overlapCurrentToken: users === 1 || undefined }).table('t')
     const callers = Array.from({ length: 200 }, (_, call) => `user-${call % users}`)
 
     const rows = await Promise.all(callers.map(user => caller.run(user, () => table.get('k'))))
@@ -99,13 +99,15 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
   })
 }
 
-for (const [result, options, milliseconds, overlap] of [
+for (const [result, { signals = 0, ...options }, milliseconds, overlap] of [
   ['take turns', {}, () => 5, false],
-  ['take turns behind slow refreshes', {}, run => run % 25 ? 5 : 2000, false],
-  ['overlap if all are slow', {}, () => 30, true],
+  ['take turns behind slow refreshes', {}, run => run % 50 ? 5 : 500, false],
+  ['overlap if all are slow', {}, () => 50, true],
   ['overlap if many are slow', {}, run => run % 3 ? 0 : 200, true],
   ['overlap if calls have little time', { timeout: 400 }, () => 5, true],
-  ['never overlap on request', { overlapCurrentToken: false }, () => 30, false],
+  ['overlap if calls have signals', { signals: 60 }, () => 5, true],
+  ['take turns beside a few calls with signals', { signals: 3 }, () => 5, false],
+  ['never overlap on request', { overlapCurrentToken: false }, () => 50, false],
 ]) {
   test(`runs of currentToken ${result}`, async t => {
     let [time, runs, running, most] = [0, 0, 0, 0]
@@ -120,7 +122,8 @@ for (const [result, options, milliseconds, overlap] of [
       return jwt('ada')
     }
     const table = clientOf(async () => Response.json({}), { currentToken, timeout: 15_000, ...options }).table('t')
-    await Promise.all(Array.from({ length: 20 }, () => table.get('k')))
+    const signalOf = call => call < 60 - signals ? undefined : new AbortController().signal
+    await Promise.all(Array.from({ length: 60 }, (_, call) => table.get('k', { signal: signalOf(call) })))
     assert.equal(most > 1, overlap)
   })
 }
