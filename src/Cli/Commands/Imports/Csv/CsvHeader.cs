@@ -150,10 +150,17 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         bool LooksLikeRow(CsvHeader line) =>
             RepeatsNumbers(line)
             || (
-                isNamed
-                && header.Keys[0] == 0
+                header.Keys[0] == 0
                 && (SpellsKey(header) == SpellsKey(line) ? !blank.Contains(header.NextLine) : SpellsKey(header))
             );
+
+        // A row rarely begins with the key's heading, or has it as its key.
+        bool MayBeHeader(CsvHeader line) =>
+            !isNamed
+            || line.Keys[0] == header.Keys[0]
+            || (line.Keys[0] == 0 && SpellsKey(line))
+            || FollowsLoneLine(line)
+            || !LooksLikeRow(line);
 
         bool FollowsLoneLine(CsvHeader line) =>
             blank.Contains(header.NextLine) && lines.Exists(each => each.Line == line.NextLine && each.Filled > 0);
@@ -168,7 +175,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         {
             var startsBlock = blank.Contains(rival.Line - 1) && !blank.Contains(rival.NextLine);
             if (
-                (startsBlock && (FollowsLoneLine(rival) || !LooksLikeRow(rival)))
+                (startsBlock && MayBeHeader(rival))
                 || (rival.Width > header.Width && (rival.Separator == header.Separator || header.Width == 1))
             )
             {
@@ -178,7 +185,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
                 );
             }
 
-            if (isNamed || startsBlock)
+            if (isNamed)
             {
                 warnings.Add(rival.Line, rival.Text, "It is read as a row: if it is the header, say --header-line.");
             }
