@@ -68,6 +68,8 @@ internal sealed partial class SnapshotInstall(
                     await log.ResetAsync(position.Index, position.Term);
                 }
 
+                configurations.DropCancelled(log, position.Term);
+
                 // Mark the index as committed and applied, and release the reads that wait for the revision.
                 progress.Install(position.Index);
                 revisions.Advance(position.Revision);

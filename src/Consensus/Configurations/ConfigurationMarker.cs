@@ -17,6 +17,8 @@ internal sealed class ConfigurationMarker(IDisk disk, string data)
 
     private readonly string _path = Path.Combine(data, FileName);
 
+    public bool Exists => SmallFile.Read(disk, _path) is not null;
+
     /// <summary>The recorded index; 0 if the file is missing or corrupt.</summary>
     public long Read() =>
         SmallFile.Read(disk, _path) is { Length: Bytes } bytes && SmallFile.HasValidChecksum(bytes)
@@ -25,7 +27,7 @@ internal sealed class ConfigurationMarker(IDisk disk, string data)
 
     public void Write(long index)
     {
-        if (index != Read())
+        if (index != Read() || !Exists)
         {
             Span<byte> bytes = stackalloc byte[Bytes];
             BinaryPrimitives.WriteInt64LittleEndian(bytes, index);

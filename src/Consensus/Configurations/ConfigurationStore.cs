@@ -116,7 +116,6 @@ internal sealed class ConfigurationStore
         }
 
         _marker = marker;
-        UpdateMarker();
     }
 
     /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>
@@ -203,8 +202,8 @@ internal sealed class ConfigurationStore
     }
 
     /// <summary>
-    /// Called before a term's first entry is applied. Drops the configurations of earlier terms that the log lacks:
-    /// they can never be committed, and <see cref="KeepApplied"/> could not tell them from those that were.
+    /// Called whenever the rows reach a term. Drops the configurations of earlier terms that the log lacks: they can
+    /// never be committed, and <see cref="KeepApplied"/> could not tell them from those that were.
     /// </summary>
     public void DropCancelled(IRaftLog log, long term)
     {
@@ -224,8 +223,25 @@ internal sealed class ConfigurationStore
     /// Called when the log is lost. The configuration at the last applied entry becomes the first, which counts without
     /// its entry. Otherwise the rows would run under earlier members, and under another history id.
     /// </summary>
-    public void KeepApplied(long index, long term) =>
-        StoreCommitted(_known.LastOrDefault(one => one.Index <= index && one.Term <= term, _known[0]));
+    /// <exception cref="LogDamageException">Only the log could tell whether it was committed.</exception>
+    public void KeepApplied(long index, long term)
+    {
+        var applied = _known.LastOrDefault(one => one.Index <= index && one.Term <= term, _known[0]);
+
+        // Releases without the marker kept cancelled configurations.
+        if (applied != _known[0] && applied.Term < term && _marker is { Exists: false })
+        {
+            throw new LogDamageException(
+                _path,
+                offset: 0,
+                index: null,
+                $"without the Raft log, it is unknown whether the members of entry {applied.Index} were committed. "
+                    + "Restore the directory 'log', or start the node with --rebuild"
+            );
+        }
+
+        StoreCommitted(applied);
+    }
 
     /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
     public bool Restore()
@@ -236,7 +252,8 @@ internal sealed class ConfigurationStore
         }
     }
 
-    private void UpdateMarker()
+    /// <summary>Writes the marker, which also shows that the file has no cancelled configuration.</summary>
+    public void UpdateMarker()
     {
         try
         {

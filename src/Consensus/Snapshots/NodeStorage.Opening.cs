@@ -55,6 +55,8 @@ public sealed partial class NodeStorage
             folders.CleanRows();
             rows = OnRows(static folder => RowStore.Open(folder), folders.Current, mayRebuild);
 
+            configurations.DropCancelled(log, applied.Term);
+            configurations.UpdateMarker();
             if (folders.Pointer.HasOwnLog)
             {
                 RaiseOutdatedTerm(votes, log);

@@ -1,6 +1,7 @@
 using System.Text;
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
@@ -211,6 +212,39 @@ public sealed class LostDiskTests : IDisposable
         await using var storage = await NodeStorage.OpenAsync(data, [cluster.Members[0]]);
 
         Assert.Equal(2, storage.Committed.Configuration.Members.Length);
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Cancelled_members_of_an_earlier_release_are_never_adopted(bool hasStartedSince)
+    {
+        var (data, members) = (_folder.FullName, Members.Of(3));
+        await using (var old = await NodeStorage.OpenAsync(data, [.. members]))
+        {
+            old.Folders.EndRebuild();
+            old.Configurations.StorePending(ConfigurationAt.Initial([.. Members.Of(2)]) with { Index = 1, Term = 1 });
+            old.Votes.Save(2, "n1"u8);
+            Assert.True(await old.Log.SyncAsync(old.Log.Append(2, LogEntryKind.Command, "a"u8.ToArray())));
+            _ = old.Rows.Apply(1, 2, default);
+        }
+
+        File.Delete(Path.Combine(data, "configuration.index"));
+        if (hasStartedSince)
+        {
+            await (await NodeStorage.OpenAsync(data, [.. members])).DisposeAsync();
+        }
+
+        Directory.Delete(Path.Combine(data, "log"), recursive: true);
+        if (!hasStartedSince)
+        {
+            var message = "";
+            await Assert.ThrowsAsync<LogFailedException>(() =>
+                NodeStorage.OpenAsync(data, [.. members], stop: (_, said) => message = said)
+            );
+            Assert.Contains("start the node with --rebuild", message, StringComparison.Ordinal);
+        }
+
+        await using var storage = await NodeStorage.OpenAsync(data, [.. members], rebuild: !hasStartedSince);
+        Assert.Equal(3, storage.Committed.Configuration.Members.Length);
     }
 
     /// <summary>A node that has voted, and has entries on its disk.</summary>
