@@ -26,7 +26,7 @@ internal static class RecoverCommand
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
         Where that folder is damaged, entries and rows come from the others, and from what a rebuild has set aside.
         --skip-entry leaves out a log entry that no node can apply, and keeps all others. The nodes' last line names it.
-        Its revisions stay, without changes. N:COUNT states how many it had, if the estimate is wrong.
+        Its revisions stay, without changes. N:COUNT states how many it had, if the later entries don't show that.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
@@ -204,15 +204,6 @@ internal static class RecoverCommand
             if (entry.Revisions > 0)
             {
                 yield return $"a conditional write that was rejected because of entry {entry.Index} now succeeds";
-            }
-
-            if (entry.DependentTransactions > 0 || entry.UncomparedEntries > 0)
-            {
-                yield return $"the number of revisions of entry {entry.Index} is an estimate, and the outcome of "
-                    + $"{entry.DependentTransactions} later transactions depends on it"
-                    + (entry.UncomparedEntries > 0 ? $" ({entry.UncomparedEntries} more entries were not checked)" : "")
-                    + ". A wrong number can lose acknowledged writes and apply rejected ones. "
-                    + $"To state the number, use {Skip} {entry.Index}:COUNT";
             }
         }
 

@@ -30,19 +30,14 @@ internal sealed partial class RecoveryTrial
         var wasApplied = sources.Exists(folder => folder.AppliedIndex >= index);
         var known =
             StatedRevisions[index] ?? (wasApplied && !entry.Payload.IsEmpty ? CountRevisions(log, index) : null);
-        var compared = Math.Min(last, index + EntriesPerEstimate);
-        var (revisions, dependent) = known is { } count ? (count, 0) : EstimateRevisions(log, entry, compared);
+        if ((known ?? InferRevisions(log, entry, last)) is not { } revisions)
+        {
+            return false;
+        }
+
         LeaveOut(Rows, entry, revisions);
         var isApplied = TryApply(Rows, log, last, out var failures);
-        Skipped.Add(
-            new(index, entry.Term, Describe(entry), wasApplied, revisions, IsEstimated: known is null, failures)
-            {
-                DependentTransactions = dependent,
-                UncomparedEntries = known is null
-                    ? ConditionalEntries(log, compared, Chosen.Last.Index).LongCount()
-                    : 0,
-            }
-        );
+        Skipped.Add(new(index, entry.Term, Describe(entry), wasApplied, revisions, known is null, failures));
         return isApplied;
     }
 
@@ -54,35 +49,50 @@ internal sealed partial class RecoveryTrial
         );
 
     /// <summary>
-    /// Takes the likeliest number of revisions, unless another has more <see cref="RevisionEvidence"/>. Also counts the
-    /// later transactions whose outcome depends on that choice.
+    /// Takes the number of revisions with the most <see cref="RevisionEvidence"/>. Sets <see cref="Rejection"/> and
+    /// returns null if another number fits as well, and gives a later transaction another outcome.
     /// </summary>
-    private (long Revisions, int Dependent) EstimateRevisions(SurvivingLog log, LogEntry entry, long last)
+    private long? InferRevisions(SurvivingLog log, LogEntry entry, long last)
     {
         // A corrupt entry was most likely one write, and one that can't be applied has made no revision.
         var likeliest = entry.Payload.IsEmpty ? 1 : 0;
         var before = RowStore.PositionOf(Rows).Revision;
+        var compared = Math.Min(last, entry.Index + EntriesPerEstimate);
 
         // Null means that a later entry must be left out too, which the caller then reports.
-        if (!ConditionalEntries(log, entry.Index, last).Any() || Replay(likeliest) is not { } first)
+        if (!ConditionalEntries(log, entry.Index, last).Any() || Replay(likeliest) is not { } best)
         {
-            return (likeliest, 0);
+            return likeliest;
         }
 
-        var (best, most) = (likeliest, first.Confirmed);
-        var dependent = new HashSet<int>();
+        var hasUncompared = ConditionalEntries(log, compared, last).Any();
+        List<int> candidates = [likeliest];
         foreach (var revisions in Enumerable.Range(0, MaxEstimate + 1).Except([likeliest]))
         {
-            if (Replay(revisions) is { } other)
+            var other = Replay(revisions);
+            if (other?.Confirmed > best.Confirmed)
             {
-                dependent.UnionWith(
-                    Enumerable.Range(0, first.Outcomes.Count).Where(at => first.Outcomes[at] != other.Outcomes[at])
-                );
-                (best, most) = other.Confirmed > most ? (revisions, other.Confirmed) : (best, most);
+                (best, candidates) = (other, [revisions]);
+            }
+            else if (
+                other?.Confirmed == best.Confirmed
+                && (hasUncompared || !other.Outcomes.SequenceEqual(best.Outcomes))
+            )
+            {
+                candidates.Add(revisions);
             }
         }
 
-        return (best, dependent.Count);
+        if (candidates is [var only])
+        {
+            return only;
+        }
+
+        Rejection =
+            $"entry {entry.Index} may have made {string.Join(" or ", candidates.Order())} revisions, and the outcome "
+            + "of later conditional writes depends on that number. A successful write makes one revision, and a "
+            + $"rejected one none. Compare dry runs with {RecoverCommand.Skip} {entry.Index}:COUNT, and choose one";
+        return null;
 
         RevisionEvidence? Replay(int revisions) =>
             OnCopy(copy =>
@@ -90,7 +100,7 @@ internal sealed partial class RecoveryTrial
                 LeaveOut(copy, entry, revisions);
                 // A larger gap must not win merely because any revision could have been in it.
                 var evidence = new RevisionEvidence(unknownUpTo: before + Math.Min(revisions, likeliest));
-                return Apply(copy, log, last, out _, evidence) is null ? evidence : null;
+                return Apply(copy, log, compared, out _, evidence) is null ? evidence : null;
             });
     }
 

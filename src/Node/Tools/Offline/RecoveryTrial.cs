@@ -24,14 +24,7 @@ internal sealed record SkippedEntry(
     long Revisions,
     bool IsEstimated,
     long LaterFailures
-)
-{
-    /// <summary>How many later transactions have another outcome with another estimate.</summary>
-    public int DependentTransactions { get; init; }
-
-    /// <summary>How many later entries with conditions the estimate has not examined.</summary>
-    public long UncomparedEntries { get; init; }
-}
+);
 
 /// <summary>
 /// Builds the rows of the recovered cluster in a scratch folder, before anything is changed: it applies the chosen

@@ -104,7 +104,7 @@ public sealed class SalvageTests : IDisposable
     [InlineData("note", 3, 1)]
     [InlineData("note", 3, 20)]
     [InlineData("doc", 2, 1)]
-    public async Task Estimate_lets_no_lost_race_win_and_warns(string skipped, int stale, int races)
+    public async Task Estimate_lets_no_lost_race_win(string skipped, int stale, int races)
     {
         var data = Folders[0];
         await LostCluster.MakeAsync(data, "n1", term: 1, entries: 1);
@@ -124,9 +124,15 @@ public sealed class SalvageTests : IDisposable
         new CommitMarker(LocalDisk.Instance, data).Write(last, term: 1);
         FlipEntry(data, 2);
 
-        var (_, said) = await RunAsync(["--skip-entry", "2"]);
-        Assert.Contains($"1 (estimated); {races} later", said, StringComparison.Ordinal);
-        Assert.Contains("the outcome of 1 later transactions depends on it", said, StringComparison.Ordinal);
+        // The stale revision may be the skipped entry's or the next one's.
+        var isAmbiguous = skipped == "doc";
+        if (isAmbiguous)
+        {
+            await IsRejectedAsync("entry 2 may have made 0 or 1 revisions", "--skip-entry", "2");
+        }
+
+        var (_, said) = await RunAsync(["--skip-entry", isAmbiguous ? "2:1" : "2"]);
+        Assert.Contains($"; {races} later", said, StringComparison.Ordinal);
         await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Equal($"{stale + 1}", recovered.Rows.Value("doc"));
     }
