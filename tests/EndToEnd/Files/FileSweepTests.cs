@@ -26,7 +26,7 @@ public sealed class FileSweepTests
             from isRunning in (bool[])[true, false]
             from victims in Enum.GetValues<Victims>()
             select (victims, isRunning),
-            new ParallelOptions { MaxDegreeOfParallelism = _search.Time is null ? 1 : 2 * Environment.ProcessorCount },
+            new ParallelOptions { MaxDegreeOfParallelism = _search.Time is null ? 1 : Environment.ProcessorCount },
             async (one, _) => await SweepAsync(one.victims, one.isRunning, _search.Time is null ? 3 : int.MaxValue)
         );
         _search.AssertNothingFound();
