@@ -322,7 +322,7 @@ groups:
           summary: '{{ $labels.job }} has an index that has failed'
           runbook: docs/runbooks/RaftClusterIndexFailed.md
       - alert: RaftClusterIdempotencyKeysFull
-        expr: 'raftcluster_idempotency_keys >= raftcluster_idempotency_keys_limit'
+        expr: 'raftcluster_idempotency_keys >= raftcluster_idempotency_keys_limit or raftcluster_idempotency_keys_bytes > 250 * 2^20'
         for: 10m
         labels:
           severity: warning

@@ -1274,6 +1274,22 @@ tests:
             exp_annotations:
               summary: 'n1:8001 forgets outcomes of writes before their time'
               runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
+  - name: RaftClusterIdempotencyKeysFull fires at the size limit
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_idempotency_keys_bytes{job="raftcluster",instance="n1:8001"}'
+        values: '268435000x200'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterIdempotencyKeysFull
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'n1:8001 forgets outcomes of writes before their time'
+              runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
   - name: RaftClusterIdempotencyKeysFull stays quiet
     interval: 1m
     input_series:
