@@ -45,6 +45,9 @@ internal sealed class ConfigurationStore
     // Null until the file has been checked against it.
     private ConfigurationMarker? _marker;
 
+    // All known configurations up to this term are committed.
+    private long _checkedTerm;
+
     private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop)
     {
         _disk = disk;
@@ -91,7 +94,7 @@ internal sealed class ConfigurationStore
     /// <exception cref="DiskException">The disk failed.</exception>
     public static void Replace(IDisk disk, string data, ConfigurationAt only)
     {
-        new ConfigurationMarker(disk, data).Write(index: 0);
+        new ConfigurationMarker(disk, data).Write(index: 0, checkedTerm: 0);
         SmallFile.Replace(disk, Path.Combine(data, FileName), Encode([only]));
     }
 
@@ -103,7 +106,7 @@ internal sealed class ConfigurationStore
             .ConfigurationsAtStart.Where(entry => log.TermAt(entry.Index) == entry.Term)
             .Except(_known.Select(known => (known.Index, known.Term)))
             .Select(entry => entry.Index)
-            .Append(marker.Read())
+            .Append(marker.Read().Index)
             .Max();
         if (unknown > _known[0].Index)
         {
@@ -115,7 +118,7 @@ internal sealed class ConfigurationStore
             );
         }
 
-        _marker = marker;
+        (_marker, _checkedTerm) = (marker, marker.Read().CheckedTerm);
     }
 
     /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>
@@ -216,6 +219,9 @@ internal sealed class ConfigurationStore
             {
                 Write(valid);
             }
+
+            _checkedTerm = valid.Skip(1).Select(one => one.Term).Where(its => its < term).Append(_checkedTerm).Max();
+            UpdateMarker();
         }
     }
 
@@ -223,21 +229,15 @@ internal sealed class ConfigurationStore
     /// Called when the log is lost. The configuration at the last applied entry becomes the first, which counts without
     /// its entry. Otherwise the rows would run under earlier members, and under another history id.
     /// </summary>
-    /// <exception cref="LogDamageException">Only the log could tell whether it was committed.</exception>
+    /// <exception cref="UncertainMembersException">Only the log could tell whether it was committed.</exception>
     public void KeepApplied(long index, long term)
     {
         var applied = _known.LastOrDefault(one => one.Index <= index && one.Term <= term, _known[0]);
 
-        // Releases without the marker kept cancelled configurations.
-        if (applied != _known[0] && applied.Term < term && _marker is { Exists: false })
+        // Earlier releases keep cancelled configurations.
+        if (applied != _known[0] && applied.Term < term && applied.Term > _checkedTerm)
         {
-            throw new LogDamageException(
-                _path,
-                offset: 0,
-                index: null,
-                $"without the Raft log, it is unknown whether the members of entry {applied.Index} were committed. "
-                    + "Restore the directory 'log', or start the node with --rebuild"
-            );
+            throw new UncertainMembersException(_path, applied.Index);
         }
 
         StoreCommitted(applied);
@@ -252,12 +252,11 @@ internal sealed class ConfigurationStore
         }
     }
 
-    /// <summary>Writes the marker, which also shows that the file has no cancelled configuration.</summary>
-    public void UpdateMarker()
+    private void UpdateMarker()
     {
         try
         {
-            _marker?.Write(_known[0].Index);
+            _marker?.Write(_known[0].Index, _checkedTerm);
         }
         catch (DiskException)
         {

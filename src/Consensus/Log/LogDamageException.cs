@@ -45,6 +45,15 @@ internal sealed class LogGoneException(string data)
         + $"is its disk mounted?";
 }
 
+/// <summary>The log is missing, and nothing else shows whether a membership change was committed.</summary>
+internal sealed class UncertainMembersException(string path, long index)
+    : LogDamageException(
+        path,
+        offset: 0,
+        $"the Raft log is missing, and {path} does not show whether the membership change of entry {index} was "
+            + $"committed. Restore the directory '{LogFolder.Name}', or start the node with --rebuild"
+    );
+
 /// <summary>
 /// The file was written by a newer version. It is intact and must not be treated as damaged, so it stays where it is.
 /// </summary>

@@ -56,7 +56,6 @@ public sealed partial class NodeStorage
             rows = OnRows(static folder => RowStore.Open(folder), folders.Current, mayRebuild);
 
             configurations.DropCancelled(log, applied.Term);
-            configurations.UpdateMarker();
             if (folders.Pointer.HasOwnLog)
             {
                 RaiseOutdatedTerm(votes, log);

@@ -201,7 +201,7 @@ internal static class RecoverCommand
                     + "Their writes are lost, unless they also failed originally";
             }
 
-            if (entry.Revisions > 0)
+            if (entry is { Revisions: > 0 } or { Content: SkippedEntry.Unreadable })
             {
                 yield return $"a conditional write that was rejected because of entry {entry.Index} now succeeds";
             }

@@ -60,12 +60,13 @@ internal sealed partial class RecoveryTrial
         var compared = Math.Min(last, entry.Index + EntriesPerEstimate);
 
         // Null means that a later entry must be left out too, which the caller then reports.
-        if (!ConditionalEntries(log, entry.Index, last).Any() || Replay(likeliest) is not { } best)
+        if (!ConditionalEntries(log, entry.Index).Any() || Replay(likeliest) is not { } best)
         {
             return likeliest;
         }
 
-        var hasUncompared = ConditionalEntries(log, compared, last).Any();
+        // The replays stop at the next skipped entry, so they say nothing about the conditions after it.
+        var hasUncompared = entry.Payload.IsEmpty && ConditionalEntries(log, compared).Any();
         List<int> candidates = [likeliest];
         foreach (var revisions in Enumerable.Range(0, MaxEstimate + 1).Except([likeliest]))
         {
@@ -91,7 +92,8 @@ internal sealed partial class RecoveryTrial
         Rejection =
             $"entry {entry.Index} may have made {string.Join(" or ", candidates.Order())} revisions, and the outcome "
             + "of later conditional writes depends on that number. A successful write makes one revision, and a "
-            + $"rejected one none. Compare dry runs with {RecoverCommand.Skip} {entry.Index}:COUNT, and choose one";
+            + $"rejected one none. State the number with {RecoverCommand.Skip} {entry.Index}:COUNT. The one "
+            + "with the fewest failures need not be right, because clients also lose races";
         return null;
 
         RevisionEvidence? Replay(int revisions) =>
@@ -104,8 +106,8 @@ internal sealed partial class RecoveryTrial
             });
     }
 
-    private IEnumerable<LogEntry> ConditionalEntries(SurvivingLog log, long after, long last) =>
-        log.Read(after, last)
+    private IEnumerable<LogEntry> ConditionalEntries(SurvivingLog log, long after) =>
+        log.Read(after, Chosen.Last.Index)
             .Where(entry =>
                 entry is { Kind: LogEntryKind.Command, Payload.IsEmpty: false }
                 && !skips.Contains(entry.Index)

@@ -24,7 +24,10 @@ internal sealed record SkippedEntry(
     long Revisions,
     bool IsEstimated,
     long LaterFailures
-);
+)
+{
+    public const string Unreadable = "unreadable";
+}
 
 /// <summary>
 /// Builds the rows of the recovered cluster in a scratch folder, before anything is changed: it applies the chosen
@@ -234,7 +237,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         outcome is Outcome.Rejected or Outcome.Failed or Outcome.Fenced or Outcome.Transacted { Succeeded: false };
 
     private static string Describe(LogEntry entry) =>
-        entry.Payload.IsEmpty ? "unreadable" : Malformed.FindError(entry) ?? EntryText.Of(entry.Payload.Span);
+        entry.Payload.IsEmpty
+            ? SkippedEntry.Unreadable
+            : Malformed.FindError(entry) ?? EntryText.Of(entry.Payload.Span);
 
     private static void Copy(string from, string to)
     {

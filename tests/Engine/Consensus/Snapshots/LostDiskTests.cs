@@ -227,7 +227,6 @@ public sealed class LostDiskTests : IDisposable
             _ = old.Rows.Apply(1, 2, default);
         }
 
-        File.Delete(Path.Combine(data, "configuration.index"));
         if (hasStartedSince)
         {
             await (await NodeStorage.OpenAsync(data, [.. members])).DisposeAsync();

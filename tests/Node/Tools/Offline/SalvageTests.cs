@@ -129,6 +129,7 @@ public sealed class SalvageTests : IDisposable
         if (isAmbiguous)
         {
             await IsRejectedAsync("entry 2 may have made 0 or 1 revisions", "--skip-entry", "2");
+            await IsRejectedAsync("entry 2 may have made", "--skip-entry", "2,3");
         }
 
         var (_, said) = await RunAsync(["--skip-entry", isAmbiguous ? "2:1" : "2"]);
