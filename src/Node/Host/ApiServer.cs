@@ -24,12 +24,22 @@ internal sealed class ApiServer(
     /// </summary>
     private static readonly TimeSpan _gracePeriod = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>Outlasts the keep-alive connections of a proxy that is configured as the manual says.</summary>
+    private static readonly TimeSpan _drainPeriod = TimeSpan.FromSeconds(3);
+
     internal Http.HttpServices Node => api;
 
     internal ChangeHub Feeds => api.Feeds;
 
     /// <summary>Marks the node as not ready, so that no new clients are sent to it.</summary>
     public void BeginStop() => api.Health.IsStopping = true;
+
+    /// <summary>Refuses new connections, and serves the open ones while their clients move to other nodes.</summary>
+    public async Task DrainAsync(CancellationToken cancellation)
+    {
+        await (listener?.Socket.CloseAsync(cancellation) ?? Task.CompletedTask);
+        await Task.Delay(_drainPeriod, api.Time, cancellation);
+    }
 
     /// <summary>Stops listening, and lets the requests in progress finish.</summary>
     /// <param name="cancellation">Aborts the requests that are still in progress.</param>

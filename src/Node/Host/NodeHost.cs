@@ -278,7 +278,7 @@ internal sealed partial class NodeHost(
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
-            await StopAsync(api, consensus, leaving: joinsAgain ? null : replica);
+            await StopAsync(api, consensus, leaving: joinsAgain ? null : replica, isRemoved: removed is not null);
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             folder.WasLeftOpen = folder.WasLeftOpen && storage.LacksEarlierWrites();
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
@@ -380,11 +380,17 @@ internal sealed partial class NodeHost(
     /// Stops without an outage: it transfers the leadership, then finishes the requests in progress, and then stops
     /// consensus.
     /// </summary>
-    private async Task StopAsync(ApiServer api, ConsensusNode consensus, ReplicaMembership? leaving)
+    private async Task StopAsync(ApiServer api, ConsensusNode consensus, ReplicaMembership? leaving, bool isRemoved)
     {
         LogStopping(log, options.Node);
         api.BeginStop();
         await RunWithTimeoutAsync(consensus.ResignAsync);
+        if (options.ShutdownDelay > TimeSpan.Zero && !isRemoved)
+        {
+            // Not before the transfer, because followers forward requests to the leader's port.
+            await api.DrainAsync(stop.Hurry).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
         await RunWithTimeoutAsync(token => new ValueTask(api.StopAsync(token)));
         var leader = consensus.Status.Leader?.Id;
         await RunWithTimeoutAsync(token => new ValueTask(consensus.StopAsync(token)));

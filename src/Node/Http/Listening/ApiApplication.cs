@@ -14,7 +14,7 @@ internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 /// The adapter that passes each of Kestrel's requests to the handler. The successive requests of a connection reuse one
 /// context.
 /// </summary>
-internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<ServedContext>
+internal sealed class ApiApplication(RequestHandler handler, ListeningSocket socket) : IHttpApplication<ServedContext>
 {
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
     {
@@ -29,7 +29,16 @@ internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<
         return context;
     }
 
-    public Task ProcessRequestAsync(ServedContext context) => handler(context.Http, context.LacksSlot);
+    public Task ProcessRequestAsync(ServedContext context)
+    {
+        // Closing a connection unannounced could cross the client's next request. HTTP/2 has GOAWAY for that.
+        if (socket.IsClosed && !HttpProtocol.IsHttp2(context.Http.Request.Protocol))
+        {
+            context.Http.Response.Headers.Connection = "close";
+        }
+
+        return handler(context.Http, context.LacksSlot);
+    }
 
     public void DisposeContext(ServedContext context, Exception? exception) => context.End();
 }

@@ -14,7 +14,9 @@ internal sealed class ApiListener : IDisposable
 {
     private readonly KestrelServer _server;
 
-    private ApiListener(KestrelServer server) => _server = server;
+    private ApiListener(KestrelServer server, ListeningSocket socket) => (_server, Socket) = (server, socket);
+
+    public ListeningSocket Socket { get; }
 
     /// <summary>Starts listening for HTTP/1.1 and HTTP/2 on one port.</summary>
     /// <param name="protection">The TLS settings; null for plaintext only.</param>
@@ -28,8 +30,10 @@ internal sealed class ApiListener : IDisposable
         PortProtection? protection = null
     )
     {
+        var socket = new ListeningSocket(time);
+        var application = new ApiApplication(handler, socket);
         var sockets = new BoundedTransport(
-            BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead),
+            BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead, socket.Bind),
             slots
         );
         var options = Options(slots);
@@ -43,7 +47,7 @@ internal sealed class ApiListener : IDisposable
             // The port accepts only TLS, in which client and server negotiate the version of HTTP. So one listener is
             // enough.
             options.Listen(address, ConfigureSecure);
-            return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(handler), logging));
+            return new ApiListener(await BareServer.StartAsync(options, sockets, application, logging), socket);
         }
 
         // Without TLS nothing negotiates the version, so the port is shared, and each connection is dispatched by its
@@ -62,7 +66,7 @@ internal sealed class ApiListener : IDisposable
         }
 
         var transport = new SharedPortTransport(sockets, [address], separateProtocols, time);
-        return new ApiListener(await BareServer.StartAsync(options, transport, new ApiApplication(handler), logging));
+        return new ApiListener(await BareServer.StartAsync(options, transport, application, logging), socket);
 
         // Besides TLS, a connection passes these filters. HandshakeLimiter bounds the memory of handshakes.
         // GatheredOutput batches HTTP/2 responses into fewer socket writes. MeteredInput charges buffered input to the

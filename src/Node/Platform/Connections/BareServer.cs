@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -17,7 +19,11 @@ internal static class BareServer
     /// back, without changing threads: each change costs a wake-up, and on busy processors a wait. This is safe because
     /// no handler blocks its thread.
     /// </summary>
-    public static SocketTransportFactory CreateSocketTransport(ILoggerFactory logging, long readAhead) =>
+    public static SocketTransportFactory CreateSocketTransport(
+        ILoggerFactory logging,
+        long readAhead,
+        Func<EndPoint, Socket>? bind = null
+    ) =>
         new(
             Options.Create(
                 new SocketTransportOptions
@@ -25,6 +31,7 @@ internal static class BareServer
                     UnsafePreferInlineScheduling = true,
                     // Each connection reads this far ahead of its request, outside of any budget.
                     MaxReadBufferSize = readAhead,
+                    CreateBoundListenSocket = bind ?? SocketTransportOptions.CreateDefaultBoundListenSocket,
                 }
             ),
             logging
