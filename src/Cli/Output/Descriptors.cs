@@ -14,6 +14,7 @@ internal static partial class Descriptors
     private const int EAGAIN = 11;
     private const int EAGAINOfMac = 35;
     private const int EPIPE = 32;
+    private const short POLLIN = 1;
     private const short POLLOUT = 4;
 
     /// <summary>
@@ -35,6 +36,13 @@ internal static partial class Descriptors
         && new FileInfo($"/proc/self/fd/{descriptor}").LinkTarget is { } target
         && !target.StartsWith("/dev/", StringComparison.Ordinal)
         && !target.StartsWith("socket:", StringComparison.Ordinal);
+
+    /// <summary>Waits until a descriptor has bytes or has ended. A signal can end the wait early.</summary>
+    internal static bool WaitForInput(int descriptor, TimeSpan timeout)
+    {
+        var waiting = new PollRequest { Descriptor = descriptor, Events = POLLIN };
+        return Poll(ref waiting, count: 1, Math.Max(0, (int)Math.Ceiling(timeout.TotalMilliseconds))) > 0;
+    }
 
     /// <summary>Writes all bytes.</summary>
     /// <returns>False if the reader has closed the pipe.</returns>

@@ -35,6 +35,9 @@ public class Leadership : IAsyncDisposable
     /// <summary>Cancelled when leadership was lost, or may have been; see <see cref="LockHandle.Lost"/>.</summary>
     public virtual CancellationToken Lost => _held.Lost;
 
+    /// <summary>How long the leadership lasts without another renewal; zero once it is lost or resigned.</summary>
+    public virtual TimeSpan TimeLeft => _held.TimeLeft;
+
     /// <summary>Publishes a new value for the leader.</summary>
     /// <param name="value">The value for other clients to read.</param>
     /// <param name="cancellation">Cancels the call.</param>

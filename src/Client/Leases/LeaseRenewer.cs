@@ -51,6 +51,11 @@ internal sealed class LeaseRenewer : IDisposable
     /// </summary>
     internal string? Session { get; }
 
+    internal TimeSpan TimeLeft =>
+        Lost.IsCancellationRequested || Volatile.Read(ref _stopped) == 1
+            ? TimeSpan.Zero
+            : Positive(_timeToLive - Elapsed);
+
     /// <summary>Stops the renewals without revoking the lease.</summary>
     /// <returns>Whether this call stopped them.</returns>
     internal bool Stop()

@@ -52,6 +52,9 @@ public class LockHandle : IAsyncDisposable
     /// </summary>
     public virtual CancellationToken Lost => _renewer.Lost;
 
+    /// <summary>How long the lock lasts without another renewal; zero once it is lost or released.</summary>
+    public virtual TimeSpan TimeLeft => _renewer.TimeLeft;
+
     /// <summary>Releases the lock, which passes to the next waiter.</summary>
     /// <param name="cancellation">Cancels the call. The lock then ends when its time to live expires.</param>
     /// <returns>Whether it was held until now; false when it had been lost, or released before.</returns>

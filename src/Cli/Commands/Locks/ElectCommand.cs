@@ -56,7 +56,7 @@ internal static class ElectCommand
                     // Run the user's command while this process leads, and then resign.
                     return await HeldRun.RunAsync(
                         context,
-                        new Hold("lead", lead.Fence, lead.ResignAsync, lead.Lost),
+                        new Hold("lead", lead.Fence, lead.ResignAsync, () => lead.TimeLeft, lead.Lost),
                         hold
                     );
                 }

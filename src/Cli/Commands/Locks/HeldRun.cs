@@ -62,15 +62,17 @@ internal static class HeldRun
         var grace = options.Grace(context.Parsed);
 
         // The command's processes inherit this mark in their environment, so they are found even if their parent is
-        // gone. The watchdog is a separate process that stops them if raftctl itself is killed.
+        // gone. The watchdog is a separate process that stops them if raftctl itself is killed or paused.
         var mark = Guid.NewGuid().ToString("N");
-        using var watchdog = Watchdog.Start(context.Terminal, options.GraceOfOrphan(context.Parsed), mark);
+        await using var watchdog = new Watchdog(context.Terminal, grace, options.GraceOfOrphan(context.Parsed), mark);
+        await watchdog.ArmAsync(hold.TimeLeft);
         using var process = Process.Start(StartInfoOf(context, hold, mark, options.Command(context.Parsed)))!;
-        watchdog?.Watch(process.Id);
         // Always wait for the command to exit. Signals are forwarded, and the command decides what they mean.
         var exited = process.WaitForExitAsync(CancellationToken.None);
         var processes = new HeldProcesses(process.Id, mark);
         signals.ForwardTo(processes, exited);
+        watchdog.Command = process.Id;
+        await watchdog.ArmAsync(hold.TimeLeft);
         await ReportAsync(
             context,
             new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
@@ -78,17 +80,31 @@ internal static class HeldRun
 
         // This task ends only when the lock is lost.
         var lost = Task.Delay(Timeout.InfiniteTimeSpan, hold.Lost);
-        if (await Task.WhenAny(exited, lost) == exited)
+        var first = Task.WhenAny(exited, lost);
+        await watchdog.FollowAsync(hold.TimeLeft, first);
+        if (!watchdog.HasFired && await first == exited)
         {
-            await StopChildrenAsync(process, processes, signals.Last, grace, context.Terminal.Time);
-            return process.ExitCode;
+            var stopping = StopChildrenAsync(process, processes, signals.Last, grace, context.Terminal.Time);
+            await watchdog.FollowAsync(hold.TimeLeft, stopping);
+            await stopping;
+            await watchdog.DisposeAsync();
+            if (!watchdog.HasFired)
+            {
+                return process.ExitCode;
+            }
         }
 
         await ReportAsync(
             context,
             new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
         );
-        await StopAsync(process, processes, exited, grace, context.Terminal.Time);
+        // Only one of the two sends SIGTERM, because many programs take a second one as an order to exit at once.
+        if (!watchdog.HasFired)
+        {
+            await watchdog.ArmAsync(() => grace);
+        }
+
+        await (watchdog.HasFired ? exited : StopAsync(process, processes, exited, grace, context.Terminal.Time));
         return null;
     }
 

@@ -77,7 +77,7 @@ internal static class LockCommand
                     );
                     return await HeldRun.RunAsync(
                         context,
-                        new Hold(What: "lock", held.Fence, held.ReleaseAsync, held.Lost)
+                        new Hold(What: "lock", held.Fence, held.ReleaseAsync, () => held.TimeLeft, held.Lost)
                         {
                             Owner = held.Owner,
                             Lease = held.Lease,
