@@ -48,7 +48,9 @@ internal sealed class AttemptSender(
     internal Task<Attempt> SendAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation) =>
         addresses.FindLearned(endpoint) is { } learned
             ? SendToLearnedAsync(call, endpoint, learned, limits, cancellation)
-            : ExchangeAsync(call, endpoint, limits, cancellation);
+        : IsHedged(call, endpoint, limits) && HedgedWrite.Suits(call)
+            ? HedgedWrite.SendAsync(call, endpoint, limits, monitor, ExchangeAsync, cancellation)
+        : ExchangeAsync(call, endpoint, limits, cancellation);
 
     /// <summary>Has a learned address show its cluster, unless it has done so lately.</summary>
     internal async ValueTask<(string? Proof, Attempt.NotSent? Failure)> CheckAsync(
@@ -116,9 +118,10 @@ internal sealed class AttemptSender(
         {
             using var request = Request(call, endpoint, body, limits);
             using var response = await (
-                IsHedged(call, endpoint, limits)
+                call.IsHedge ? transport.Unpooled.SendAsync(request, timer.Token)
+                : !call.IsWrite && IsHedged(call, endpoint, limits)
                     ? SendHedgedAsync(call, endpoint, request, limits, timer.Token)
-                    : transport.SendAsync(request, endpoint, timer)
+                : transport.SendAsync(request, endpoint, timer)
             );
             var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
             addresses.Observe(endpoint, IssuedSession(call.Session, parsed));
@@ -163,12 +166,12 @@ internal sealed class AttemptSender(
     }
 
     /// <summary>
-    /// Whether to send further copies of this read if its response is late (<see cref="HedgedRead"/>). That is for a
-    /// read that should get a prompt response, if there is only one endpoint. The endpoint may be a load balancer,
+    /// Whether to send further copies of this call if its response is late (<see cref="HedgedRead"/>). That is for a
+    /// call that should get a prompt response, if there is only one endpoint. The endpoint may be a load balancer,
     /// behind which probes can't find a silent node. A blocking call has no second thread for a copy.
     /// </summary>
     private bool IsHedged(Call call, Uri endpoint, AttemptLimits limits) =>
-        call is { Kind: CallKind.Read, SendsWaitHeader: true, TargetWithin: null }
+        call is { SendsWaitHeader: true, TargetWithin: null }
         && limits.AbandonsSilentNode
         && Timeouts.Of(options.SilenceTimeout) < limits.Idle
         && !monitor.HasAlternative(endpoint)
@@ -191,6 +194,7 @@ internal sealed class AttemptSender(
                     : transport.Unpooled.SendAsync(Request(call, endpoint, body: null, limits), end),
             options.SilenceTimeout,
             options.Time,
+            mayCopy: null,
             cancellation
         );
     }
@@ -221,7 +225,7 @@ internal sealed class AttemptSender(
 
         if (Requests.RepeatOf(call, options.Time) is { } repeat)
         {
-            request.Headers.Put("Idempotency-Repeat", repeat);
+            request.Headers.Put("Idempotency-Repeat", call.IsHedge ? $"{repeat}; hedge" : repeat);
         }
 
         if ((call.NewestSession?.Invoke() ?? call.Session) is { } token)

@@ -7,7 +7,11 @@ namespace RaftCluster.Client;
 /// Whether to abandon the attempt as soon as its node stops responding to probes, so that it can be retried on another
 /// node.
 /// </param>
-internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, bool AbandonsSilentNode);
+internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, bool AbandonsSilentNode)
+{
+    /// <summary>A shorter idle limit behind a load balancer, where probes can't find a silent node.</summary>
+    internal TimeSpan? IdleAtBalancer { get; init; }
+}
 
 /// <summary>
 /// Cancels an attempt that exceeds its <see cref="AttemptLimits"/> or whose node has gone silent. The idle limit
@@ -88,6 +92,9 @@ internal sealed class AttemptTimer : IDisposable
     /// <summary>Whether <see cref="TokenWatch"/> ended the attempt.</summary>
     internal bool HasOldToken { get; private set; }
 
+    /// <summary>Whether <see cref="AttemptLimits.IdleAtBalancer"/> ended the attempt.</summary>
+    internal bool WasIdleAtBalancer { get; private set; }
+
     private TimeProvider Time => _monitor.Time;
 
     /// <summary>Records that a chunk of a long request body was sent.</summary>
@@ -145,7 +152,8 @@ internal sealed class AttemptTimer : IDisposable
             : TimeSpan.Zero;
         var idleLeft = Longer(_limits.Idle, toleratedPause) - Time.GetElapsedTime(activeAt);
         var left = Shorter(idleLeft, _limits.Total - elapsed);
-        if (left <= TimeSpan.Zero)
+        WasIdleAtBalancer = Time.GetElapsedTime(activeAt) >= _limits.IdleAtBalancer && _monitor.IsBalancer(_endpoint);
+        if (left <= TimeSpan.Zero || WasIdleAtBalancer)
         {
             End();
             return;

@@ -14,11 +14,13 @@ internal static class HedgedRead
     /// <param name="send">Sends one copy, and completes when the headers of its response have arrived.</param>
     /// <param name="silence">The wait before the second copy. The third follows after half as long.</param>
     /// <param name="time">The clock.</param>
+    /// <param name="mayCopy">Is asked before each further copy; null to allow all.</param>
     /// <param name="cancellation">Cancels all copies.</param>
     internal static async Task<HttpResponseMessage> SendAsync(
         Func<CancellationToken, Task<HttpResponseMessage>> send,
         TimeSpan silence,
         TimeProvider time,
+        Func<bool>? mayCopy,
         CancellationToken cancellation
     )
     {
@@ -28,8 +30,12 @@ internal static class HedgedRead
         {
             while (first is null)
             {
-                var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-                copies.Add((send(end.Token), end));
+                if (copies.Count == 0 || mayCopy?.Invoke() != false)
+                {
+                    var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+                    copies.Add((send(end.Token), end));
+                }
+
                 using var next = new CancellationTokenSource(
                     copies.Count < MaxCopies ? silence / copies.Count : Timeout.InfiniteTimeSpan,
                     time

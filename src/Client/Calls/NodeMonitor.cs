@@ -32,6 +32,12 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     // A probe serves all callers, and may go to an address that has not shown its cluster. So it has no token.
     private readonly RaftClusterOptions _anonymous = options.WithOnlyToken(null);
 
+    private readonly BalancerDetector _balancer = new(
+        options.WithOnlyToken(null),
+        transport?.Unpooled ?? http,
+        Timeouts.Of(options.SilenceTimeout) / 2
+    );
+
     // Whether any node was ever unusable. Until then, calls skip the lookup of their node.
     private volatile bool _hasSeenSilence;
 
@@ -44,6 +50,11 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     internal TimeProvider Time => _time;
 
     internal bool HasAlternative(Uri endpoint) => options.Endpoints.Any(other => other != endpoint);
+
+    /// <summary>
+    /// Whether this is the only endpoint, and leads to several nodes. Asking starts the probes for that.
+    /// </summary>
+    internal bool IsBalancer(Uri endpoint) => !HasAlternative(endpoint) && _balancer.Check(endpoint);
 
     internal void RecordReceived(Uri endpoint)
     {

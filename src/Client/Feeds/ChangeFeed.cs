@@ -112,7 +112,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                         (var line, failed) = await feed.NextAsync(cancellationToken);
                         if (line is null)
                         {
-                            // The connection has failed, and "failed" says how.
+                            // The connection has ended. If it has failed, "failed" says how.
                             break;
                         }
 

@@ -15,6 +15,9 @@ internal sealed class FeedConnection : IDisposable
         AbandonsSilentNode: true
     );
 
+    /// <summary>By default a node sends a line every 5 s. Reopening a feed too early loses nothing.</summary>
+    private static readonly AttemptLimits _lineLimits = _limits with { IdleAtBalancer = TimeSpan.FromSeconds(6) };
+
     private readonly HttpResponseMessage _response;
     private readonly Stream _body;
     private readonly NodeMonitor _monitor;
@@ -80,22 +83,20 @@ internal sealed class FeedConnection : IDisposable
     {
         using var timer = new AttemptTimer(dispatcher.Monitor, endpoint, _limits, cancellation);
         HttpResponseMessage? response = null;
+        var copies = 0;
         try
         {
-            using var request = Requests.Message(dispatcher.Options, HttpMethod.Get, endpoint, target);
-            request.Headers.Put("Accept", "application/x-ndjson; session=true");
-            if (session is not null)
-            {
-                request.Headers.Put("Raft-Session", session);
-            }
-
-            // The node may not be the one that has served the session so far.
-            if (dispatcher.Options.ReadFrom is not null)
-            {
-                request.Headers.Put("Raft-Consistency", WireNames.Of(Consistency.Session));
-            }
-
-            response = await dispatcher.Http.SendAsync(request, timer.Token);
+            response = await (
+                dispatcher.Monitor.HasAlternative(endpoint)
+                    ? SendAsync(timer.Token)
+                    : HedgedRead.SendAsync(
+                        SendAsync,
+                        Timeouts.Of(dispatcher.Options.SilenceTimeout),
+                        dispatcher.Time,
+                        mayCopy: () => dispatcher.Monitor.IsBalancer(endpoint),
+                        timer.Token
+                    )
+            );
             if (response.StatusCode != HttpStatusCode.OK)
             {
                 return (null, await ResponseReader.ReadAsync(response, dispatcher.Time, timer, max: null, timer.Token));
@@ -118,12 +119,32 @@ internal sealed class FeedConnection : IDisposable
         {
             response?.Dispose();
         }
+
+        async Task<HttpResponseMessage> SendAsync(CancellationToken end)
+        {
+            using var request = Requests.Message(dispatcher.Options, HttpMethod.Get, endpoint, target);
+            request.Headers.Put("Accept", "application/x-ndjson; session=true");
+            if (session is not null)
+            {
+                request.Headers.Put("Raft-Session", session);
+            }
+
+            // The node may not be the one that has served the session so far.
+            if (dispatcher.Options.ReadFrom is not null)
+            {
+                request.Headers.Put("Raft-Consistency", WireNames.Of(Consistency.Session));
+            }
+
+            var http = copies++ == 0 ? dispatcher.Http : dispatcher.Connection.Transport.Unpooled;
+            return await http.SendAsync(request, end);
+        }
     }
 
-    /// <summary>Returns the next line, or the failure that ended the feed.</summary>
+    /// <summary>Returns the next line, or the failure that ended the feed; neither if it should be reopened.</summary>
     /// <exception cref="OperationCanceledException">The caller cancelled.</exception>
     internal async ValueTask<(FeedLine? Line, Attempt? Failed)> NextAsync(CancellationToken cancellation)
     {
+        AttemptTimer? lastTimer = null;
         try
         {
             while (true)
@@ -135,7 +156,7 @@ internal sealed class FeedConnection : IDisposable
 
                 EnsureBufferSpace();
                 // Time only the read, not the caller's processing of an event.
-                using var timer = new AttemptTimer(_monitor, _endpoint, _limits, cancellation);
+                using var timer = lastTimer = new AttemptTimer(_monitor, _endpoint, _lineLimits, cancellation);
                 var count = await _body.ReadAsync(_buffer.AsMemory(_length), timer.Token);
                 if (count == 0)
                 {
@@ -150,7 +171,9 @@ internal sealed class FeedConnection : IDisposable
             when (failed is HttpRequestException or IOException or OperationCanceledException or JsonException)
         {
             cancellation.ThrowIfCancellationRequested();
-            return (null, Lost(failed, timeoutReason: "the feed fell silent", errorPrefix: "the feed broke: "));
+            return lastTimer is { WasIdleAtBalancer: true }
+                ? (null, null)
+                : (null, Lost(failed, timeoutReason: "the feed fell silent", errorPrefix: "the feed broke: "));
         }
     }
 

@@ -4,7 +4,7 @@ import { Balancer, type Reader, type ReadFrom, SURVEY_TIMEOUT } from './balancer
 import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
-import { hedged } from './hedge.js'
+import { hedged, hedgeWrite, suitsHedging } from './hedge.js'
 import { Nodes } from './nodes.js'
 import { OtherUser, Owner } from './owner.js'
 import { isNodeFailure, isRetryable, isSuccess, lacksKey, retryAfter, showsData } from './policy.js'
@@ -141,7 +141,10 @@ export class Dispatcher {
 
       // Each attempt may take longer than the one before, so that a slow response arrives too.
       const idleTimeout = this.#firstIdleTimeout(call, node) + (call.waits ?? sentAt - startedAt)
-      const sending = this.#attempt(call, node, headers, Math.min(idleTimeout, deadline - sentAt), streams)
+      const limit = Math.min(idleTimeout, deadline - sentAt)
+      const sending = suitsHedging(call) && !this.nodes.hasAlternative(node)
+        ? this.#hedgeWrite(call, node, headers, limit, startedAt)
+        : this.#attempt(call, node, headers, limit, streams)
       const attempt = await (reader ? this.#track(reader, sending, headers) : sending)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
       const isSessionRejected = sendsSession && isOtherHistory(reply?.problem)
@@ -251,6 +254,22 @@ export class Dispatcher {
     }
   }
 
+  #hedgeWrite(call: Call, node: string, headers: Headers, limit: number, startedAt: number): Promise<Attempt> {
+    const [endsAt, interval] = [now() + limit, this.#silenceTimeout / 2]
+    const send = (copy: Call, isCopy: boolean) => {
+      if (!isCopy) return this.#attempt(copy, node, headers, limit, false)
+      const [marked, left] = [new Headers(headers), endsAt - now()]
+
+      // A leaderless table rejects a hedge, which could make a slow original fail.
+      marked.set('Idempotency-Repeat', `${repeatOf(call, now() - startedAt) ?? 'true'}; hedge`)
+      marked.set('Raft-Wait', `${Math.ceil(Math.min(left * 0.8, MAXIMUM_WAIT))}ms`)
+      return this.#attempt(copy, node, marked, left, false)
+    }
+
+    // A copy without time for its response would make the outcome unknown.
+    return hedgeWrite(call, send, interval, () => endsAt - now() > interval && this.nodes.isBalancer(node))
+  }
+
   #attempt(call: Call, node: string, headers: Headers, idleTimeout: number, streams: boolean): Promise<Attempt> {
     const { method, body } = call
     const url = node + targetOf(call)
@@ -265,8 +284,9 @@ export class Dispatcher {
     const send = (signal: AbortSignal) => this.#fetch(url, { ...init, signal })
 
     // A single URL may be a load balancer, where probes can't find the silent node.
-    const isHedged = !this.nodes.hasAlternative(node) && !isWrite(call) && !call.waits
-    return exchange.run(isHedged ? hedged(send, this.#silenceTimeout) : send, streams, call.hasProgress)
+    const isHedged = !this.nodes.hasAlternative(node) && !isWrite(call) && (!call.waits || call.hasProgress)
+    const mayCopy = () => !call.waits || this.nodes.isBalancer(node)
+    return exchange.run(isHedged ? hedged(send, this.#silenceTimeout, mayCopy) : send, streams, call.hasProgress)
   }
 
   #observe(call: Call, node: string, reply: Reply, sent: string | undefined): void {

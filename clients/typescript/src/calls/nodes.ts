@@ -4,6 +4,10 @@ import { after, now, within } from './time.js'
 type Health = 'ready' | 'cut-off' | 'silent'
 
 const PROBE_TIMEOUT = 5000
+
+/** Round robin passes three probes to two healthy nodes, even if one node is frozen. */
+const PROBES_PER_ROUND = 3
+const MAXIMUM_INTERVALS_BETWEEN_ROUNDS = 16
 export const PROBE_PATH = '/readyz?exclude=store'
 
 /**
@@ -18,6 +22,9 @@ export class Nodes {
   readonly #heardAt = new Map<string, number>()
   readonly #suspects = new Set<string>()
   readonly #checks = new Map<string, Promise<boolean>>()
+  readonly #names = new Set<string>()
+  #rounds = 0
+  #nextRoundAt = 0
   #current: string
 
   constructor(urls: readonly string[], silenceTimeout: number, send: typeof fetch) {
@@ -43,6 +50,19 @@ export class Nodes {
     return this.all.some(other => other !== node)
   }
 
+  /**
+   * Whether this is the only URL, and two different nodes have responded to its probes. Only then can another request
+   * escape a frozen node. Asking starts those probes, less and less often.
+   */
+  isBalancer(node: string): boolean {
+    if (this.hasAlternative(node)) return false
+    if (this.#names.size < 2 && now() >= this.#nextRoundAt) {
+      this.#nextRoundAt = now() + this.#interval * Math.min(++this.#rounds, MAXIMUM_INTERVALS_BETWEEN_ROUNDS)
+      for (let i = 0; i < PROBES_PER_ROUND; i++) void this.#probe(node, AbortSignal.timeout(PROBE_TIMEOUT))
+    }
+    return this.#names.size > 1
+  }
+
   heard(node: string): void {
     this.#heardAt.set(node, now())
     this.#suspects.delete(node)
@@ -58,7 +78,7 @@ export class Nodes {
    * @param patience For how many milliseconds silence is expected, unless another call fails at the node.
    */
   watch(node: string, onSilent: () => void, patience: number): () => void {
-    if (!this.hasAlternative(node)) return () => undefined
+    if (!this.hasAlternative(node)) return this.#watchBalancer(node, onSilent, patience)
     const expectedUntil = now() + patience
     let isOver = false
     const next = (isSilent: boolean) => {
@@ -77,6 +97,17 @@ export class Nodes {
       isOver = true
       cancel()
     }
+  }
+
+  /** Probes can't reach the node behind a load balancer, so its missing progress notice must do. */
+  #watchBalancer(node: string, onSilent: () => void, patience: number): () => void {
+    if (patience === 0) return () => undefined
+    const tick = () => {
+      if (this.isBalancer(node)) onSilent()
+      else cancel = after(this.#interval, tick)
+    }
+    let cancel = after(patience, tick)
+    return () => cancel()
   }
 
   #quietFor(node: string): number {
@@ -124,6 +155,8 @@ export class Nodes {
       // A proxy sends these for a node that it can't reach.
       if (response.status === 502 || response.status === 504) return 'silent'
       this.heard(node)
+      const name = response.headers.get('Raft-Node')
+      if (name) this.#names.add(name)
       return checks.includes('[-]leader:') ? 'cut-off' : 'ready'
     } catch {
       return 'silent'

@@ -96,6 +96,25 @@ test('a read leaves a silent node behind a load balancer', async () => {
   assert.deepEqual(sent.map(({ signal }) => signal.aborted), [true, true, false])
 })
 
+/** The options for one URL, behind which each probe finds another node. */
+const balanced = (probes = 0) =>
+  ({ nodes: 'http://a', silenceTimeout: 20, probe: () => ok({}, { 'Raft-Node': `n${++probes}` })() })
+
+test('a write leaves a silent node behind a load balancer', async () => {
+  const { client, each } = scripted([silent, problem(403, 'forbidden'), ok()], balanced())
+  await client.kv.put('k', 'v')
+  assert.deepEqual([new Set(each('idempotency-key')).size, each('signal')[0].aborted], [1, true])
+  assert.match(each('idempotency-repeat')[2], /same-key; hedge$/)
+})
+
+test('a rejected write is unknown if its copy was lost', async () => {
+  let finish
+  const slow = () => new Promise(resolve => finish = resolve)
+  const last = () => (finish(problem(403, 'forbidden')()), refused())
+  const { client } = scripted([slow, lost, last, problem(403, 'forbidden')], balanced())
+  await assert.rejects(client.kv.put('k', 'v'), { outcome: 'unknown' })
+})
+
 test('a slow read outlasts its copies', async () => {
   let finish
   const slow = () => new Promise(resolve => finish = resolve)

@@ -8,16 +8,18 @@ namespace RaftCluster.Node.Features.Leaderless;
 internal sealed class LeaderlessHandlers : ILeaderlessHandlers
 {
     public ValueTask ServeRowsAsync(Call call, Table table) =>
-        (call.Route!.NamesOneItem, call.Method) switch
-        {
-            (true, "PUT") => LeaderlessRowEndpoint.PutAsync(call, table),
-            (true, "PATCH") => LeaderlessRowEndpoint.PatchAsync(call, table),
-            (true, "DELETE") => LeaderlessRowEndpoint.DeleteAsync(call, table),
-            (true, _) => LeaderlessRowEndpoint.GetAsync(call, table),
-            (false, "POST") => LeaderlessRowEndpoint.PutAsync(call, table, key: null),
-            (false, "DELETE") => call.RejectAsync(TableChecks.NoRangeDelete(table)),
-            (false, _) => LeaderlessRowsEndpoint.GetAsync(call, table),
-        };
+        ReplicaParameters.RejectHedge(call) is { } hedged
+            ? call.RejectAsync(hedged)
+            : (call.Route!.NamesOneItem, call.Method) switch
+            {
+                (true, "PUT") => LeaderlessRowEndpoint.PutAsync(call, table),
+                (true, "PATCH") => LeaderlessRowEndpoint.PatchAsync(call, table),
+                (true, "DELETE") => LeaderlessRowEndpoint.DeleteAsync(call, table),
+                (true, _) => LeaderlessRowEndpoint.GetAsync(call, table),
+                (false, "POST") => LeaderlessRowEndpoint.PutAsync(call, table, key: null),
+                (false, "DELETE") => call.RejectAsync(TableChecks.NoRangeDelete(table)),
+                (false, _) => LeaderlessRowsEndpoint.GetAsync(call, table),
+            };
 
     public Task? TryTransact(Call call, TransactionInput input, byte[] body)
     {
@@ -26,7 +28,8 @@ internal sealed class LeaderlessHandlers : ILeaderlessHandlers
             return null;
         }
 
-        var response = RequestBody.ReserveForDefaults(call, table) is { } problem
+        var response = (ReplicaParameters.RejectHedge(call) ?? RequestBody.ReserveForDefaults(call, table))
+            is { } problem
             ? call.RejectAsync(problem)
             : ReplicaTransaction.RunAsync(call, table, input, body, ReplicaParameters.RetryInfoOf(call));
         return response.AsTask();

@@ -27,6 +27,16 @@ internal static class ReplicaParameters
                 "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m"
             );
 
+    /// <summary>
+    /// Rejects the copy of a write whose first attempt is still open. As a retry, it could make an attempt fail that is
+    /// only slow.
+    /// </summary>
+    public static Problem? RejectHedge(Call call) =>
+        call.Request.Headers[HeaderNames.IdempotencyRepeat] is [{ } text]
+        && text.Split(';', StringSplitOptions.TrimEntries).Contains("hedge", StringComparer.OrdinalIgnoreCase)
+            ? Problem.Malformed(HeaderNames.IdempotencyRepeat, "a write to a leaderless table can't be hedged")
+            : null;
+
     /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
     public static RetryInfo? RetryInfoOf(Call call) =>
         (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? RetryInfo.Parse(text) : null;
