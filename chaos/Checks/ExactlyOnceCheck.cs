@@ -14,6 +14,31 @@ internal static class ExactlyOnceCheck
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations) =>
         operations.GroupBy(operation => operation.Key).SelectMany(JudgeOne);
 
+    /// <summary>
+    /// Checks counters with one writer, who never retries: the n-th acknowledged write must count n. So no write is
+    /// applied twice, lost, or applied although it was rejected.
+    /// </summary>
+    public static IEnumerable<Violation> JudgeUnkeyed(IEnumerable<Operation> operations) =>
+        operations
+            .Where(write => write.Outcome == Outcome.Ok)
+            .GroupBy(write => write.Key)
+            .SelectMany(counter =>
+                counter
+                    .OrderBy(write => write.Begin)
+                    .Select((write, at) => (Write: write, Expected: (at + 1).ToString(CultureInfo.InvariantCulture)))
+                    .Where(count => count.Write.Result != count.Expected)
+                    .Take(1)
+            )
+            .Select(wrong => new Violation(
+                Promise.ExactlyOnce,
+                wrong.Write.Key,
+                wrong.Expected,
+                wrong.Write.Result ?? ""
+            )
+            {
+                Evidence = [wrong.Write],
+            });
+
     private static IEnumerable<Violation> JudgeOne(IGrouping<string, Operation> counter)
     {
         var names = counter

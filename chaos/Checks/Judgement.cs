@@ -103,6 +103,7 @@ internal sealed record Judgement(
         );
         CheckOf(Workload.Ledger, "acknowledged writes are kept", LedgerCheck.Judge);
         CheckOf(Workload.Counter, "exactly once", ExactlyOnceCheck.Judge);
+        CheckOf(Workload.Unkeyed, "exactly once without a key", ExactlyOnceCheck.JudgeUnkeyed);
         CheckOf(Workload.Bank, "transactions are atomic", BankCheck.Judge);
         CheckOf(Workload.List, "lists of appends", AppendCheck.Judge);
         CheckOf(Workload.Lock, "locks exclude, by a fenced counter", LockCheck.Judge);

@@ -40,7 +40,7 @@ internal enum Promise
     /// <summary>A term has one leader at most.</summary>
     OneLeaderATerm,
 
-    /// <summary>A request that is retried under the same idempotency key is applied once.</summary>
+    /// <summary>A write is applied once, even if a node resends it, or its client retries it with a key.</summary>
     ExactlyOnce,
 
     /// <summary>A transaction is applied completely or not at all.</summary>

@@ -18,6 +18,9 @@ internal static class Workload
     /// <summary>A counter that is added to under idempotency keys.</summary>
     public const string Counter = "counter";
 
+    /// <summary>Counters with one writer each, which uses no idempotency keys.</summary>
+    public const string Unkeyed = "unkeyed";
+
     /// <summary>A counter that is written under a lock's fence.</summary>
     public const string Lock = "lock";
 

@@ -117,8 +117,11 @@ internal sealed class Load : IDisposable
                 _clients.Add(new SessionClient(world, Next(), rows, (4 * times) + at) { UsesReplicas = true });
                 _clients.Add(new ReplicaReader(world, Next(), rows) { UsesReplicas = true });
             }
+
+            _clients.Add(new UnkeyedClient(world, Next(), puts: false) { UsesReplicas = true });
         }
 
+        _clients.AddRange(Enumerable.Range(0, 2).Select(at => new UnkeyedClient(world, Next(), puts: at == 0)));
         Counters = times;
         _teller = _clients.OfType<BankClient>().First();
     }

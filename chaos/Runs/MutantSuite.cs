@@ -40,6 +40,7 @@ internal static class MutantSuite
             "who has to be sent a snapshot counts as one that has everything"
         ),
         new("take-stale-context", "depose-leader", "a caller is answered by the entry that took the place of its own"),
+        new("resend-committed-write", "kill-leader,pause-leader", "a follower sends a committed write again"),
         new("skip-change-in-feed", "none", "of the change feed, some revisions are left out"),
         new(
             "progress-before-answer",

@@ -32,12 +32,14 @@ public interface IProposer
     /// Whether to defer it until <see cref="ProposeDeferred"/>, so that it shares an entry with the caller's other
     /// transactions.
     /// </param>
+    /// <param name="origin">The conditions of the node that forwarded it; null if it was not forwarded.</param>
     /// <returns>Done, rejected, or unknown. Never throws for what the cluster does.</returns>
     ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         CancellationToken cancellation,
-        bool deferred = false
+        bool deferred = false,
+        ProposalOrigin? origin = null
     );
 
     /// <summary>
@@ -78,8 +80,19 @@ public interface IProposer
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         TimeSpan wait,
         long authorizedAt,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        ProposalOrigin? origin = null
     ) => ValueTask.FromResult<Proposal[]?>(null);
+
+    /// <summary>Begins an attempt to forward a write. Null if this node can't watch its log.</summary>
+    /// <param name="term">The leader's term. A wrong one is safe: the leader rejects the write.</param>
+    /// <param name="timeLeft">For how long the leader may propose the write; null for no limit.</param>
+    /// <param name="firstPart">
+    /// The <see cref="ProposalOrigin.Part"/> of the first transaction. If it is not 0, the leader may go on with other
+    /// transactions, so nothing is known before its term is over.
+    /// </param>
+    /// <param name="parts">How many transactions to look for; 0 to send only the deadline.</param>
+    IAttemptWatch? WatchAttempt(long term, TimeSpan? timeLeft, int firstPart, int parts) => null;
 }
 
 /// <summary>When a write is acknowledged.</summary>
@@ -115,7 +128,7 @@ public abstract record Proposal
     /// <param name="Index">Its entry's index, unless the entry is lost.</param>
     public sealed record Accepted(long Index, long Term) : Proposal;
 
-    /// <summary>Rejected: this node does not lead. Nothing was appended.</summary>
+    /// <summary>Rejected: this node does not lead. Nothing was appended, or the entry was replaced.</summary>
     public sealed record NotLeader : Proposal;
 
     /// <summary>Rejected: too many proposals are waiting. Nothing was appended.</summary>

@@ -150,6 +150,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know tokens with the role <c>replica</c>.</summary>
     public const byte OfReplicaTokens = 9;
 
+    /// <summary>The oldest format that marks forwarded transactions (<see cref="AttemptTag"/>).</summary>
+    public const byte OfAttemptTags = 9;
+
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 

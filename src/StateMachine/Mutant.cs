@@ -19,6 +19,9 @@ public static class Mutant
     /// <summary>The leader accepts a forwarded write whose token was checked against outdated rows.</summary>
     public const string TrustStaleTokens = "trust-stale-tokens";
 
+    /// <summary>A follower overlooks its forwarded writes in the log, and sends them to the next leader too.</summary>
+    public const string ResendCommitted = "resend-committed-write";
+
     public const string IgnoreFence = "ignore-fence";
 
     /// <summary>A unique index lets a second row take a value.</summary>
@@ -124,6 +127,7 @@ public static class Mutant
         ReadWithoutBarrier,
         CountReplicaClocks,
         TrustStaleTokens,
+        ResendCommitted,
         IgnoreFence,
         IgnoreUnique,
         ForgetKeys,

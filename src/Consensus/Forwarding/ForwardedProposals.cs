@@ -40,12 +40,17 @@ internal static class ForwardedProposals
             }
 
             var timeout = timeouts.Of(batches[at].Wait);
-            proposals[at] = Task.WhenAll(
-                batches[at]
-                    .Transactions.Select(transaction =>
-                        proposer.ProposeAsync(transaction, Durability.Quorum, timeout, deferred: true).AsTask()
-                    )
-            );
+            var (transactions, _, _, origin) = batches[at];
+            var parts = new Task<Proposal>[transactions.Count];
+            for (var part = 0; part < parts.Length; part++)
+            {
+                origin = origin is null || part == 0 ? origin : origin with { Part = part };
+                parts[part] = proposer
+                    .ProposeAsync(transactions[part], Durability.Quorum, timeout, deferred: true, origin)
+                    .AsTask();
+            }
+
+            proposals[at] = Task.WhenAll(parts);
         }
 
         proposer.ProposeWaiting();

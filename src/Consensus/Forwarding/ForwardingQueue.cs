@@ -88,7 +88,7 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes, Time
 
         lock (_gate)
         {
-            if (_closed)
+            if (_closed || cancellation.IsCancellationRequested)
             {
                 pending.CompleteAll(new Proposal.NotLeader());
             }

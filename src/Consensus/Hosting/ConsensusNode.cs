@@ -119,8 +119,9 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         CancellationToken cancellation,
-        bool deferred = false
-    ) => Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred);
+        bool deferred = false,
+        ProposalOrigin? origin = null
+    ) => Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred, origin);
 
     public void ProposeDeferred() => Core.Proposer.ProposeWaiting();
 
@@ -172,8 +173,12 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         TimeSpan wait,
         long authorizedAt,
-        CancellationToken cancellation
-    ) => _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait, authorizedAt), cancellation);
+        CancellationToken cancellation,
+        ProposalOrigin? origin = null
+    ) => _parts.Forwarder.ProposeAsync(leader, new(transactions, wait, authorizedAt, origin), cancellation);
+
+    public IAttemptWatch? WatchAttempt(long term, TimeSpan? timeLeft, int firstPart, int parts) =>
+        _parts.Attempts.Begin(term, timeLeft, firstPart, parts);
 
     public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
         Core.ReadIndex.ConfirmLeadershipAsync(cancellation);

@@ -66,6 +66,11 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
         // The rows.
         var revisions = Revisions = new ProgressGate(rows.Applied.Revision);
+        var attempts = Attempts = new AttemptTracker(
+            () => progress.Committed,
+            index => options.StateVersionOf(configurations.NewestUpTo(log, index).Configuration),
+            time
+        );
         var applying = _applying = new ApplyLoop(
             log,
             rows,
@@ -80,7 +85,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         {
             Leads = () => raft.LeadsWithCommit,
             BeforeTerm = term => configurations.DropCancelled(log, term),
-            TermApplied = core.Proposer.OnTermApplied,
+            TermApplied = term => core.Proposer.OnTermApplied(term, attempts.LastSkipped),
+            Attempts = attempts,
             FirstWrite = storage.FirstWrite.Record,
         };
 
@@ -167,6 +173,11 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         {
             Report.CountLeader(leader?.Member.Id);
             Forwarder.OnLeaderChanged(leader?.Member);
+            if (leader is { IsRemote: true } && attempts.IsWatching)
+            {
+                // Forwarded writes wait for this leader's first commit, which only its next heartbeat would report.
+                BackgroundTasks.StartJob("forwarded proposals", () => core.ReadIndex.TryCatchUpAsync(progress.Applied));
+            }
         };
     }
 
@@ -184,6 +195,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     public ProgressGate Revisions { get; }
 
     public ProposalForwarder Forwarder { get; }
+
+    public AttemptTracker Attempts { get; }
 
     /// <summary>The limit in bytes per second that all senders of snapshots and backups share.</summary>
     public TokenBucket SnapshotRate { get; }
@@ -259,7 +272,9 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         )
         {
             Process = () => Core.Claim.Process,
-            OnDuplicate = message => Core.Claim.OnDuplicateReported(message),
+            Members = () => Core.Forks.Own,
+            IsFork = async members => await Core.Forks.JudgeAsync(members) != ForkVerdict.None,
+            OnDuplicate = (sender, message) => Core.Claim.OnDuplicateReportedAsync(sender, message),
             HistorySpan = () => HistorySpanOf(options, storage),
             LogReportFor = peer => new LogReport(
                 Committed: MarkOf(storage.Rows.Applied),

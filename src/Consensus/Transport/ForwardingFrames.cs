@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// </summary>
 /// <remarks>
 /// <code>
-/// propose = checksum of the rest:u64, count:i32, batches, and for each batch: authorized at:i64
+/// propose = checksum of the rest:u64, count:i32, batches, and for each batch: authorized at:i64,
+///           and then for each batch: attempt:u64, term:i64, expires:i64
 /// batch   = wait in ms:i64, count:i32, and for each transaction: length:i32, bytes
 /// reply   = for each batch: count:i32 (0 if it was not accepted), and that many responses
 /// </code>
@@ -43,7 +44,7 @@ internal static class ForwardingFrames
         var length = Frame.HeadLength + ProposeHeadLength;
         foreach (var batch in batches)
         {
-            length += BatchHeadLength + sizeof(long);
+            length += BatchHeadLength + (4 * sizeof(long));
             foreach (var transaction in batch.Transactions)
             {
                 length += sizeof(int) + transaction.Length;
@@ -74,6 +75,14 @@ internal static class ForwardingFrames
             body.I64(batches[at].AuthorizedAt);
         }
 
+        for (var at = 0; at < batches.Count; at++)
+        {
+            var origin = batches[at].Origin;
+            body.U64(origin?.Attempt ?? 0);
+            body.I64(origin?.Term ?? 0);
+            body.I64(origin?.Expires ?? ProposalOrigin.Never);
+        }
+
         Frame.WriteChecksum(frame);
     }
 
@@ -101,6 +110,11 @@ internal static class ForwardingFrames
         for (var at = 0; at < batches.Length && reader.Remaining > 0; at++)
         {
             batches[at] = batches[at] with { AuthorizedAt = reader.I64() };
+        }
+
+        for (var at = 0; at < batches.Length && reader.Remaining > 0; at++)
+        {
+            batches[at] = batches[at] with { Origin = new ProposalOrigin(reader.U64(), reader.I64(), reader.I64()) };
         }
 
         return batches;

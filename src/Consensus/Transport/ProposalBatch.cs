@@ -9,5 +9,6 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal readonly record struct ProposalBatch(
     IReadOnlyList<ReadOnlyMemory<byte>> Transactions,
     TimeSpan Wait,
-    long AuthorizedAt = long.MaxValue
+    long AuthorizedAt = long.MaxValue,
+    ProposalOrigin? Origin = null
 );

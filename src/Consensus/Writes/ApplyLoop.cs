@@ -84,6 +84,8 @@ internal sealed class ApplyLoop(
     /// <summary>Called with the term of each applied entry, so that proposals of earlier terms stop waiting.</summary>
     public Action<long>? TermApplied { private get; init; }
 
+    public AttemptTracker? Attempts { private get; init; }
+
     /// <summary>
     /// The index of the entry that is being applied at normal priority; 0 for none. The low-priority thread does not
     /// count, because a busy machine may keep it waiting for any time.
@@ -269,6 +271,8 @@ internal sealed class ApplyLoop(
         {
             FirstWrite?.Invoke(machine.Applied);
         }
+
+        Attempts?.OnApplied(entry, outcomes);
 
         // Record the state hash, to compare it with the leader's.
         states.RecordApplied(machine.Applied);

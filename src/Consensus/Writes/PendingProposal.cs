@@ -12,6 +12,9 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
 
     public Durability Durability => durability;
 
+    /// <summary>Null if it was not forwarded.</summary>
+    public ProposalOrigin? Origin { get; init; }
+
     /// <summary>An upper bound on the disk space that applying it needs, whatever the rows are.</summary>
     public long WorstCost { get; init; }
 
@@ -46,6 +49,9 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
     public long WorstCost { get; set; }
 
     public long Term { get; set; }
+
+    /// <summary>The last index of the log before its entry was appended.</summary>
+    public long After { get; set; }
 
     public long ProposedAt { get; set; }
 

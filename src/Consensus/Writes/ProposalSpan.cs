@@ -16,6 +16,7 @@ internal static class ProposalSpan
         Durability durability,
         TimeProvider time,
         bool deferred,
+        ProposalOrigin? origin,
         CancellationToken cancellation
     )
     {
@@ -28,7 +29,8 @@ internal static class ProposalSpan
             durability,
             queued => pending = queued,
             cancellation,
-            deferred
+            deferred,
+            origin
         );
 
         // The request is not sampled, so nothing is recorded.

@@ -104,6 +104,7 @@ internal sealed partial class Proposer
     {
         lock (_gate)
         {
+            var term = leaderTerm();
             var taken = new List<PendingProposal>(admitted.Length);
             foreach (var proposal in admitted)
             {
@@ -117,6 +118,10 @@ internal sealed partial class Proposer
                 if (proposal.Rejection is { } rejection)
                 {
                     proposal.TrySetResult(rejection);
+                }
+                else if (proposal.Origin?.Allows(term, time) == false)
+                {
+                    proposal.TrySetResult(new Proposal.NotLeader());
                 }
                 else
                 {
@@ -140,6 +145,7 @@ internal sealed partial class Proposer
             }
 
 #endif
+            batch.Term = term;
             batch.ProposedAt = time.GetTimestamp();
             foreach (var proposal in batch.Proposals)
             {

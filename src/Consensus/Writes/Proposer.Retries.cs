@@ -31,16 +31,17 @@ internal sealed partial class Proposer
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         bool deferred,
+        ProposalOrigin? origin,
         CancellationToken cancellation
     )
     {
-        var response = await ProposeAsync(KeyProbe.Encode(key), durability, cancellation, deferred);
+        var response = await ProposeAsync(KeyProbe.Encode(key), durability, cancellation, deferred, origin);
         bool mustSend;
         lock (_gate)
         {
             mustSend = _abandoned.OnProbed(key, response);
         }
 
-        return mustSend ? await ProposeAsync(transaction, durability, cancellation) : response;
+        return mustSend ? await ProposeAsync(transaction, durability, cancellation, origin: origin) : response;
     }
 }

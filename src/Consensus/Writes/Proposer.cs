@@ -85,17 +85,18 @@ internal sealed partial class Proposer(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         CancellationToken cancellation,
-        bool deferred = false
+        bool deferred = false,
+        ProposalOrigin? origin = null
     )
     {
         if (KeyOfRetry(transaction.Span, durability) is { } key)
         {
-            return ProposeRetryAsync(key, transaction, durability, deferred, cancellation);
+            return ProposeRetryAsync(key, transaction, durability, deferred, origin, cancellation);
         }
 
         return NodeTrace.IsOn
-            ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
-            : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
+            ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, origin, cancellation)
+            : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred, origin);
     }
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
@@ -110,7 +111,8 @@ internal sealed partial class Proposer(
         Durability durability,
         Action<PendingProposal>? onQueued,
         CancellationToken cancellation,
-        bool deferred = false
+        bool deferred = false,
+        ProposalOrigin? origin = null
     )
     {
         // A new leader accepts proposals only once it has committed an entry of its own term.
@@ -136,11 +138,17 @@ internal sealed partial class Proposer(
             }
         }
 
+        if (origin is not null && cancellation.IsCancellationRequested)
+        {
+            return CountOutcome(new Proposal.NotLeader());
+        }
+
         // Queue the proposal. The pause is checked again under the lock, so that a hand-over's drain misses none.
         var pending = new PendingProposal(transaction, durability)
         {
             // The most disk space that it can need. With enough free space, no closer estimate is made.
             WorstCost = Admission is null ? 0 : EntryCost.MaxCostOf(transaction),
+            Origin = origin,
         };
         onQueued?.Invoke(pending);
         lock (_gate)
@@ -300,10 +308,10 @@ internal sealed partial class Proposer(
 
     /// <summary>
     /// Called for each applied entry. Once a later term's entry is applied, no entry of an earlier term can follow, so
-    /// the batches of those terms end now. Otherwise a deposed leader's callers would wait until their deadlines. Their
-    /// outcome is unknown, because this node may have received their entry inside a snapshot.
+    /// the batches of those terms end now. They were not committed, and their callers may go to the next leader.
     /// </summary>
-    public void OnTermApplied(long term)
+    /// <param name="lastSkipped">The last entry that came inside a snapshot, which may have hidden a batch.</param>
+    public void OnTermApplied(long term, long lastSkipped)
     {
         if (term <= _appliedTerm)
         {
@@ -329,9 +337,13 @@ internal sealed partial class Proposer(
         {
             if (batch.Term < term && _batches.TryRemove(id, out _))
             {
+                Proposal result =
+                    lastSkipped <= batch.After
+                        ? new Proposal.NotLeader()
+                        : new Proposal.Unknown("the leader changed before the write was confirmed");
                 foreach (var proposal in batch.Proposals)
                 {
-                    proposal.TrySetResult(new Proposal.Unknown("the leader changed before the write was confirmed"));
+                    proposal.TrySetResult(result);
                 }
             }
         }
@@ -345,18 +357,28 @@ internal sealed partial class Proposer(
     private async ValueTask ReplicateAsync(Batch batch)
     {
         var transactions = new ReadOnlyMemory<byte>[batch.Proposals.Length];
+        List<AttemptTag>? tags = null;
         for (var at = 0; at < transactions.Length; at++)
         {
             transactions[at] = batch.Proposals[at].Transaction;
+            if (batch.Proposals[at].Origin is { Attempt: not 0 } origin)
+            {
+                (tags ??= []).Add(new AttemptTag((ushort)at, origin.Attempt, origin.Part));
+            }
         }
 
         var now = UnixTime.ToMicroseconds(time.GetUtcNow());
-        var term = leaderTerm();
         var entry = new ProposedEntry(
-            term,
-            EntryCodec.ComposeEntryForVersion(versions.Current, batch.Id, now, transactions)
+            batch.Term,
+            EntryCodec.ComposeEntryForVersion(
+                versions.Current,
+                batch.Id,
+                now,
+                transactions,
+                CollectionsMarshal.AsSpan(tags)
+            )
         );
-        batch.Term = term;
+        batch.After = log.LastIndex;
         _batches[batch.Id] = batch;
         try
         {

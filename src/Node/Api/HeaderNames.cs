@@ -59,6 +59,11 @@ internal static class HeaderNames
     public const string ForwardedBy = "Raft-Forwarded-By";
 
     /// <summary>
+    /// Between nodes: the id, term and deadline of a forwarded write. Without the prefix, earlier releases ignore it.
+    /// </summary>
+    public const string Attempt = "RaftCluster-Attempt";
+
+    /// <summary>
     /// Between nodes: the bytes of rows that a forwarded write compared and rewrote, as two numbers. The node that
     /// forwarded it charges them to the caller.
     /// </summary>

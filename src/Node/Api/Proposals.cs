@@ -80,12 +80,17 @@ internal static class Proposals
 
             // 3. Charge the caller's rate limits, and propose.
             await WriteWorkLimits.ChargeAsync(request, examined.Plan.Transaction, deadline);
+            var origin = OriginOf(request, change);
             var proposal = await (
                 change is BatchItem && !examined.IsLarge
-                    ? ProposeItemAsync(request, examined.Plan.Transaction, key, deferred, deadline)
-                    : WriteAdmission.ProposeAsync(request, examined, key, deadline)
+                    ? ProposeItemAsync(request, examined.Plan.Transaction, key, origin, deferred, deadline)
+                    : WriteAdmission.ProposeAsync(request, examined, key, origin, deadline)
             );
             ChargeForStoredOutcome(request, key, proposal);
+            if (proposal is Proposal.Unknown)
+            {
+                request.AbortIfDeposed();
+            }
 
             // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
             if (proposal is Proposal.TooNew && change.TryUseOlderFormat())
@@ -232,11 +237,20 @@ internal static class Proposals
         }
     }
 
+    private static ProposalOrigin? OriginOf(RequestContext request, Change change) =>
+        request.Origin is { } origin && change.Part is { } part
+            ? origin with
+            {
+                Part = part,
+            }
+            : request.Origin?.AsStep();
+
     /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>
     private static ValueTask<Proposal> ProposeItemAsync(
         RequestContext request,
         ReadOnlyMemory<byte> transaction,
         IdempotencyOptions? key,
+        ProposalOrigin? origin,
         bool deferred,
         Deadline deadline
     ) =>
@@ -244,7 +258,8 @@ internal static class Proposals
             Envelop(key, request.Options, transaction),
             request.Options.Durability,
             deadline.Token,
-            deferred
+            deferred,
+            origin
         );
 
     /// <summary>

@@ -61,6 +61,29 @@ internal abstract partial class RequestContext
 
     public Relay Relay { get; private set; }
 
+    /// <summary>The conditions under which another node has forwarded this request; null for none.</summary>
+    public ProposalOrigin? Origin { get; set; }
+
+    /// <summary>The conditions of the attempt that this node is forwarding now; null for none.</summary>
+    public ProposalOrigin? OutgoingOrigin { get; set; }
+
+    /// <summary>The last node that did nothing with a forwarded attempt; null for none.</summary>
+    public string? DeclinedBy { get; set; }
+
+    /// <summary>
+    /// Withholds an incomplete response of a deposed leader, because the forwarding node learns more from its own log.
+    /// </summary>
+    public void AbortIfDeposed()
+    {
+        if (Origin is { Attempt: not 0 } origin && (Node.Consensus.LedTerm != origin.Term || Node.IsWithdrawn()))
+        {
+            Abort();
+        }
+    }
+
+    /// <summary>Ends the request without a response.</summary>
+    public virtual void Abort() { }
+
     /// <summary>A handler calls this before its first attempt.</summary>
     public void AllowRetries(RetrySafety safety) => RetrySafety = safety;
 

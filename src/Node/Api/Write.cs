@@ -28,6 +28,12 @@ internal abstract class Change
     /// </summary>
     public virtual bool TryUseOlderFormat() => false;
 
+    /// <summary>
+    /// The number by which a node that has forwarded the request finds this change in the log, to respond without the
+    /// leader. Null unless the change is one transaction, whose outcome any node can turn into the response.
+    /// </summary>
+    public virtual int? Part => null;
+
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public virtual bool RemovesMany => false;
 

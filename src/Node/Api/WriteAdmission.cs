@@ -60,13 +60,14 @@ internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservat
         RequestContext request,
         in ExaminedWrite examined,
         IdempotencyOptions? key,
+        ProposalOrigin? origin,
         Deadline deadline
     )
     {
         var (node, options, transaction) = (request.Node, request.Options, examined.Plan.Transaction);
         return examined.IsLarge
-            ? node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
-            : node.WriteThrottle.ProposeAsync(request, Proposals.Envelop(key, options, transaction), deadline);
+            ? node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, origin, deadline.Token)
+            : node.WriteThrottle.ProposeAsync(request, Proposals.Envelop(key, options, transaction), deadline, origin);
     }
 
     public void Dispose() => space?.Dispose();

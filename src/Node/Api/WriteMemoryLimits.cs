@@ -143,6 +143,7 @@ internal sealed class WriteMemoryLimits
         ReadOnlyMemory<byte> transaction,
         IdempotencyOptions? key,
         CallerOptions options,
+        ProposalOrigin? origin,
         CancellationToken cancellation
     )
     {
@@ -159,7 +160,11 @@ internal sealed class WriteMemoryLimits
         {
             // A lease with very many rows is first emptied in steps, so that its end fits into one entry. TrimAsync
             // returns a result only if a step has failed. Term 0 marks a revocation, as opposed to an expiry.
-            var steps = new LargeLeases(node.Consensus, node.Store, MaxKeyBytes) { Fences = options.Fences };
+            var steps = new LargeLeases(node.Consensus, node.Store, MaxKeyBytes)
+            {
+                Fences = options.Fences,
+                Origin = origin?.AsStep(),
+            };
             if (
                 Growth.AsEndLeases(transaction.Span) is { Ids: [var lease] }
                 && await steps.TrimAsync(lease, term: 0, cancellation) is { } stopped
@@ -170,7 +175,9 @@ internal sealed class WriteMemoryLimits
 
             var enveloped = Proposals.Envelop(key, options, transaction);
             // Conclude adds the rows that the steps have removed to the result.
-            return steps.Conclude(await node.Consensus.ProposeAsync(enveloped, options.Durability, cancellation));
+            return steps.Conclude(
+                await node.Consensus.ProposeAsync(enveloped, options.Durability, cancellation, origin: origin)
+            );
         }
         finally
         {

@@ -42,11 +42,17 @@ internal sealed class WriteThrottle
     public ValueTask<Proposal> ProposeAsync(
         RequestContext request,
         ReadOnlyMemory<byte> transaction,
-        Deadline deadline
+        Deadline deadline,
+        ProposalOrigin? origin = null
     ) =>
         IsNeeded(request, transaction.Length)
-            ? ProposeThrottledAsync(request, transaction, deadline)
-            : request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token);
+            ? ProposeThrottledAsync(request, transaction, deadline, origin)
+            : request.Node.Consensus.ProposeAsync(
+                transaction,
+                request.Options.Durability,
+                deadline.Token,
+                origin: origin
+            );
 
     /// <summary>Forwards transactions to the leader, throttled if necessary.</summary>
     public ValueTask<Proposal[]?> ProposeToAsync(
@@ -69,7 +75,8 @@ internal sealed class WriteThrottle
                 transactions,
                 deadline.RemainingForLeader,
                 request.AuthorizedAt.Index,
-                deadline.Token
+                deadline.Token,
+                request.OutgoingOrigin
             );
     }
 
@@ -134,12 +141,21 @@ internal sealed class WriteThrottle
     private ValueTask<Proposal> ProposeThrottledAsync(
         RequestContext request,
         ReadOnlyMemory<byte> transaction,
-        Deadline deadline
+        Deadline deadline,
+        ProposalOrigin? origin
     ) =>
         RunAsync(
             request,
             transaction.Length,
-            () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token).AsTask(),
+            () =>
+                request
+                    .Node.Consensus.ProposeAsync(
+                        transaction,
+                        request.Options.Durability,
+                        deadline.Token,
+                        origin: origin
+                    )
+                    .AsTask(),
             timedOut: static () => new Proposal.Overloaded(),
             deadline
         );
@@ -161,7 +177,8 @@ internal sealed class WriteThrottle
                         transactions,
                         deadline.RemainingForLeader,
                         request.AuthorizedAt.Index,
-                        deadline.Token
+                        deadline.Token,
+                        request.OutgoingOrigin
                     )
                     .AsTask(),
             timedOut: () => [.. transactions.Select(static _ => new Proposal.Overloaded())],

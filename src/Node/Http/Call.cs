@@ -18,9 +18,15 @@ namespace RaftCluster.Node.Http;
 /// </remarks>
 internal sealed partial class Call(HttpContext http, HttpServices api, RequestTarget target) : RequestContext
 {
+    /// <summary>
+    /// A timeout near zero asks not to wait for the cluster. It still allows for an fsync of the audit log.
+    /// </summary>
+    private static readonly TimeSpan _minTimeToStart = TimeSpan.FromSeconds(1);
+
     /// <summary>Null until the options are read.</summary>
     private RequestOptions? _options;
     private QueryParameters _query;
+    private TimeSpan _waited;
     private int _keyStart = target.Path.Length;
 
     // Not nullable, which would make every request eight bytes larger.
@@ -53,7 +59,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public override CancellationToken Aborted => http.RequestAborted;
 
     /// <summary>Closes the connection, to signal that the response is incomplete.</summary>
-    public void Abort()
+    public override void Abort()
     {
         IsAborted = true;
         http.Abort();
@@ -170,6 +176,21 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
     public override RequestOptions Options =>
         _options ?? throw new InvalidOperationException("the options were not read");
+
+    public override TimeSpan TimeToStart => Longer(Options.Wait, MinTimeToStart - _waited);
+
+    // The wait of a lock or a feed is its time in a queue, and not a timeout for getting there.
+    private TimeSpan MinTimeToStart =>
+        Route?.Verbs[Verb].StaysOpen == true ? Longer(api.Options.Wait, _minTimeToStart) : _minTimeToStart;
+
+    protected override void Spend(TimeSpan waited)
+    {
+        var left = Longer(TimeToStart - waited, TimeSpan.Zero);
+        _waited += waited;
+        Options.Wait = left < Options.Wait ? left : Options.Wait;
+    }
+
+    private static TimeSpan Longer(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
     public ref readonly QueryParameters Query => ref _query;
 

@@ -86,6 +86,12 @@ internal sealed class Dispatcher(HttpServices api)
             return RejectMisdirectedAsync(call);
         }
 
+        var headers = call.Request.Headers;
+        if (headers[HeaderNames.Attempt] is [{ } attempt] && headers.ContainsKey(HeaderNames.ForwardedBy))
+        {
+            call.Origin = Consensus.ProposalOrigin.FromHeader(attempt);
+        }
+
         return api.WebOrigins is not null && AllowedOrigins.IsPreflight(call.Request)
             ? AllowedOrigins.RespondWithPreflightAsync(call)
             : Routes.RespondAsync(call);

@@ -8,6 +8,7 @@ namespace RaftCluster.StateMachine;
 /// A log entry: a header and a batch of transactions. All numbers are little-endian.
 /// <code>
 /// entry       = format:u8, request id:16 bytes (big-endian), time:i64 (µs since 1970), count:u16, transaction × count
+///               and from format 9, to the end: tags (position:u16, attempt:u64, part:i32)
 /// transaction = length:u32 (of what follows), command, or in format 2 also:
 ///   several operations (4) = kind:u8, see <see cref="TransactionCodec"/>
 ///   enveloped (5)          = kind:u8, see <see cref="TransactionEnvelope"/>, then the inner kind:u8 and its rest
@@ -209,12 +210,14 @@ public static class EntryCodec
         int stateVersion,
         RequestId id,
         long time,
-        ReadOnlySpan<ReadOnlyMemory<byte>> transactions
+        ReadOnlySpan<ReadOnlyMemory<byte>> transactions,
+        ReadOnlySpan<AttemptTag> tags = default
     )
     {
+        tags = stateVersion >= EntryFormats.OfAttemptTags ? tags : default;
         Expect.That(time >= 0, "an entry's time is after 1970");
         Expect.That(transactions.Length <= MaximumTransactions, "the transactions fit into one entry");
-        var length = (long)HeaderLength;
+        var length = (long)HeaderLength + (tags.Length * AttemptTag.Length);
         var format = stateVersion >= EntryFormats.OfNewestStore ? (byte)stateVersion : PlainFormat;
         foreach (var transaction in transactions)
         {
@@ -234,6 +237,11 @@ public static class EntryCodec
         foreach (var transaction in transactions)
         {
             writer.Bytes(transaction.Span);
+        }
+
+        foreach (var tag in tags)
+        {
+            tag.Write(ref writer);
         }
 
         writer.AssertFull();

@@ -28,7 +28,8 @@ public ref struct EntryReader
     {
         if (_remaining == 0)
         {
-            _reader.Require(_reader.AtEnd, "bytes follow the last transaction");
+            var areTags = Header.Format >= EntryFormats.OfAttemptTags && _reader.Remaining % AttemptTag.Length == 0;
+            _reader.Require(_reader.AtEnd || areTags, "bytes follow the last transaction");
             transaction = default;
             return false;
         }

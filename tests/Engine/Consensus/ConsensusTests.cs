@@ -154,7 +154,7 @@ public sealed class ConsensusTests
         await leader.Core.Raft.OnAppendAsync(successor, term, entries, shared.Index, shared.Term, next, Cancellation);
 
         await Eventually.HoldsAsync("the write ends", () => write.IsCompleted);
-        Assert.IsType<Proposal.Unknown>(await write);
+        Assert.IsType<Proposal.NotLeader>(await write);
     }
 
     [Fact]

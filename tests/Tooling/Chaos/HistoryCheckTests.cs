@@ -63,6 +63,16 @@ public sealed class HistoryCheckTests
         Assert.Single(ExactlyOnceCheck.Judge([.. sound, Ops.Add("c", "k5", "2", 7)]));
     }
 
+    [Theory]
+    [InlineData("1", 1)]
+    [InlineData("2", 0)]
+    [InlineData("3", 1)]
+    public void Counter_without_keys_must_count_each_write_once(string second, int violations) =>
+        Assert.Equal(
+            violations,
+            ExactlyOnceCheck.JudgeUnkeyed([Ops.Add("c", "", "1", 1), Ops.Add("c", "", second, 2)]).Count()
+        );
+
     [Fact]
     public void The_total_of_the_bank_stays()
     {

@@ -89,6 +89,7 @@ public sealed partial class ApiPageTests
                     is not (
                         nameof(HeaderNames.Prefix)
                         or nameof(HeaderNames.ForwardedBy)
+                        or nameof(HeaderNames.Attempt)
                         or nameof(HeaderNames.FromSite)
                         or nameof(HeaderNames.Caller)
                         or nameof(HeaderNames.Cost)

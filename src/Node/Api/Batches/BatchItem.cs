@@ -37,6 +37,11 @@ internal sealed class BatchItem : Change
     /// <summary>The length of its text, in bytes.</summary>
     public int Length { get; private init; }
 
+    /// <summary>Its place in the batch.</summary>
+    public int Number { get; set; }
+
+    public override int? Part => Number;
+
     /// <summary>The item as a transaction.</summary>
     public TransactionInput Input => _input;
 

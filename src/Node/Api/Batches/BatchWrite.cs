@@ -13,6 +13,8 @@ internal static class BatchWrite
 {
     public const int MaximumItems = 1024;
 
+    private static readonly Decision _undecided = new(new Proposal.NotLeader(), Rejection: null);
+
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
     /// <returns>The first error; null if all items are valid.</returns>
     public static ValidationError? Read(JsonElement json, int maxValueLength, out BatchItem[] items)
@@ -51,6 +53,7 @@ internal static class BatchWrite
                 return itemError;
             }
 
+            items[at].Number = at;
             at++;
         }
 
@@ -141,49 +144,56 @@ internal static class BatchWrite
         }
 
         using var deadline = request.StartDeadline();
-        // Try locally if this node leads, and otherwise forward. Repeat if the leader has changed meanwhile.
-        for (var tries = 0; ; tries++)
+        var decisions = Array.ConvertAll(items, static _ => _undecided);
+        var open = items;
+
+        // Try locally if this node leads, and otherwise forward. If the leader changes, repeat with the open items.
+        Result? result = null;
+        for (var tries = 0; result is null && open.Length > 0; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                var inputs = Array.ConvertAll(items, static item => item.Input);
-                var problem =
-                    await Reauthorization.CheckAsync(request, deadline)
-                    ?? await SessionCheck.SettleAsync(request, deadline)
-                    ?? await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline);
-                if (problem is not null)
+                result = await CheckAsync(request, open, deadline);
+                if (result is not null)
                 {
-                    await request.RejectAsync(problem);
-                    return;
+                    break;
                 }
 
-                var decisions = WriteThrottle.IsNeeded(request, body.Length)
-                    ? await DecideThrottledAsync(request, items, body.Length, deadline)
-                    : await DecideAsync(request, items, deadline);
-                // The batch may be forwarded only if this node lost its leadership before it accepted any item.
-                if (Array.Exists(decisions, decision => decision.Proposal is not Proposal.NotLeader))
-                {
-                    await RespondAsync(request, items, decisions);
-                    return;
-                }
+                var decided = WriteThrottle.IsNeeded(request, body.Length)
+                    ? await DecideThrottledAsync(request, open, body.Length, deadline)
+                    : await DecideAsync(request, open, deadline);
+                open = Record(decisions, open, decided);
             }
 
-            // TryWriteAsync returns null if the batch must be tried again.
-            var result = await Forwarding.TryWriteAsync(
-                request,
-                body,
-                deadline,
-                tries,
-                isRejectedHere: leads,
-                new ForwardedItems(items)
-            );
-            if (result is not null)
+            var isRemainder = open.Length < items.Length;
+            if (open.Length == 0 || (isRemainder && request.Options.IsForwarded))
             {
-                await request.RespondAsync(result);
-                return;
+                break;
+            }
+
+            var forwarded = new ForwardedItems(open) { IsRemainder = isRemainder };
+            result = await forwarded.SendAsync(request, body, deadline, tries, isRejectedHere: leads);
+            if (forwarded.Decisions is { } answered)
+            {
+                open = Record(decisions, open, answered);
+                result = null;
             }
         }
+
+        // Once an item is decided, no error may stand for the whole batch.
+        if (open.Length == items.Length)
+        {
+            await request.RespondAsync(result!);
+            return;
+        }
+
+        if (open.Length > 0)
+        {
+            request.AbortIfDeposed();
+        }
+
+        await RespondAsync(request, items, decisions);
     }
 
     /// <summary>
@@ -223,6 +233,42 @@ internal static class BatchWrite
             deadline
         );
 
+    private static async ValueTask<Result?> CheckAsync(RequestContext request, BatchItem[] items, Deadline deadline)
+    {
+        if (await LeaderChecks.RejectAsync(request, deadline) is { } rejected)
+        {
+            return rejected;
+        }
+
+        var inputs = Array.ConvertAll(items, static item => item.Input);
+        return await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } problem
+            ? new Result.Rejected(problem)
+            : null;
+    }
+
+    /// <summary>Stores the decisions on the items that were tried.</summary>
+    /// <returns>The items to try again. None may overtake an earlier item, or follow a later one.</returns>
+    private static BatchItem[] Record(Decision[] all, BatchItem[] tried, Decision[] decisions)
+    {
+        List<BatchItem> open = [];
+        var isInDoubt = false;
+        for (var at = 0; at < tried.Length; at++)
+        {
+            all[tried[at].Number] = decisions[at];
+            isInDoubt |= decisions[at].Proposal is Proposal.Unknown;
+            if (decisions[at].Proposal is Proposal.NotLeader)
+            {
+                open.Add(tried[at]);
+            }
+            else if (decisions[at].Proposal is Proposal.Done or Proposal.Accepted)
+            {
+                open.Clear();
+            }
+        }
+
+        return isInDoubt ? [] : [.. open];
+    }
+
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>
         item.RemovesMany
         && item.Prepare(request) is { Rejection: null } plan
@@ -235,40 +281,5 @@ internal static class BatchWrite
         return request.RespondAsync(
             new Result.Batched(LatestRevision(decisions) ?? request.Node.Store.Applied.Revision, items, decisions)
         );
-    }
-
-    /// <summary>
-    /// Forwards the items to the leader as encoded transactions, instead of forwarding the whole request.
-    /// </summary>
-    private sealed class ForwardedItems(BatchItem[] items) : ForwardedProposal
-    {
-        protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)
-        {
-            if (StoredBytes.AppliesTo(request))
-            {
-                return null;
-            }
-
-            var transactions = new ReadOnlyMemory<byte>[items.Length];
-            for (var at = 0; at < items.Length; at++)
-            {
-                // An item that depends on the leader's rows has no transaction here. Null then forwards the request.
-                if (items[at].PrepareOnFollower(request) is not { IsEmpty: false } transaction)
-                {
-                    return null;
-                }
-
-                transactions[at] = Proposals.Envelop(KeyOf(request, items[at]), request.Options, transaction);
-            }
-
-            return transactions;
-        }
-
-        protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
-            BatchWrite.RespondAsync(
-                request,
-                items,
-                [.. responses.Select(response => new Decision(response, Rejection: null))]
-            );
     }
 }

@@ -8,6 +8,8 @@ internal sealed class LeaseEnd(long id) : Write
     /// <summary>True, because any number of rows may be on the lease.</summary>
     public override bool RemovesMany => true;
 
+    public override int? Part => 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Permissions.Write);
 
     /// <summary>

@@ -10,6 +10,8 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
 {
     private bool _usesOlderFormat;
 
+    public override int? Part => 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
     /// <summary>

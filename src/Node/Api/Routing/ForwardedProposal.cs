@@ -26,19 +26,29 @@ internal abstract class ForwardedProposal
     /// </summary>
     public virtual bool IsSingleWrite => false;
 
-    /// <summary>Forwards the transactions and responds, if that is possible.</summary>
+    /// <summary>
+    /// The transactions that the leader proposes if it gets the request itself (see <see cref="Change.Part"/>). There
+    /// are none if this node could not build the response from their outcomes.
+    /// </summary>
+    public abstract (int First, int Count) Parts { get; }
+
+    /// <summary>Whether a part of the request is applied, so that the request itself must not be forwarded.</summary>
+    public bool IsRemainder { get; init; }
+
+    /// <summary>Forwards the transactions, if that is possible.</summary>
     /// <returns>
     /// How forwarding ended; null if this path can't be used. Then nothing was changed, and the request itself may be
     /// forwarded.
     /// </returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)
     {
-        if (NeedsWholeRequest(request) || Transactions(request) is not { } transactions)
+        if ((!IsRemainder && NeedsWholeRequest(request)) || Transactions(request) is not { } transactions)
         {
             return null;
         }
 
-        var responses = await request.Node.WriteThrottle.ProposeToAsync(request, leader, transactions, deadline);
+        using var attempt = new ForwardAttempt(request, leader, deadline, firstPart: 0, transactions.Count);
+        var responses = await request.Node.WriteThrottle.ProposeToAsync(request, leader, transactions, attempt.Limit);
         if (responses is null)
         {
             // The transactions can't be forwarded like this, and nothing was proposed.
@@ -48,6 +58,14 @@ internal abstract class ForwardedProposal
         if (Array.TrueForAll(responses, response => response is Proposal.NotLeader))
         {
             return Forwarded.NothingDone;
+        }
+
+        if (
+            Array.Exists(responses, response => response is Proposal.Unknown)
+            && await RecoverAsync(request, leader, attempt) is { } recovered
+        )
+        {
+            return recovered;
         }
 
         if (Array.TrueForAll(responses, response => response is Proposal.Unknown))
@@ -68,9 +86,35 @@ internal abstract class ForwardedProposal
         }
 
         request.RecordRelay(leader, responses);
-        await RespondAsync(request, responses);
+        Conclude(request, responses);
         return Forwarded.Answered;
     }
+
+    /// <summary>Takes the outcomes from this node's log, after the leader's response was lost.</summary>
+    /// <returns>How forwarding ended; null if the log does not tell.</returns>
+    public async ValueTask<Forwarded?> RecoverAsync(RequestContext request, Member leader, ForwardAttempt attempt)
+    {
+        if (await attempt.RecoverAsync(mayWait: !IsProtectedByKey(request)) is not { } outcomes)
+        {
+            return null;
+        }
+
+        if (Array.TrueForAll(outcomes, outcome => outcome is Proposal.NotLeader))
+        {
+            return Forwarded.Discarded;
+        }
+
+        request.RecordRelay(leader);
+        Conclude(request, outcomes);
+        return Forwarded.Recovered;
+    }
+
+    /// <summary>
+    /// Whether its idempotency key allows sending it again at once. That is done only once: the retry sets
+    /// <see cref="RequestContext.MayBeApplied"/>.
+    /// </summary>
+    public bool IsProtectedByKey(RequestContext request) =>
+        IsSingleWrite && request.Options.IsRetryable && !request.MayBeApplied;
 
     /// <summary>The transactions to propose; null if building them requires reading the rows.</summary>
     protected abstract IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request);
@@ -84,8 +128,8 @@ internal abstract class ForwardedProposal
         Deadline deadline
     ) => new(true);
 
-    /// <summary>Responds to the request.</summary>
-    protected abstract ValueTask RespondAsync(RequestContext request, Proposal[] responses);
+    /// <summary>Keeps the outcomes for the caller, which responds.</summary>
+    protected abstract void Conclude(RequestContext request, Proposal[] responses);
 
     private bool NeedsWholeRequest(RequestContext request)
     {

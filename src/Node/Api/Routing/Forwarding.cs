@@ -88,15 +88,21 @@ internal static class Forwarding
 
             // Try to forward only the transactions. If that gives null, forward the request itself.
             var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
-            var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline);
-            node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
-            if (forwarded == Forwarded.Answered)
+            if (proposed is null && proposal is { IsRemainder: true })
             {
-                // The leader's response has already been passed to the client.
+                return new Result.NotLeader();
+            }
+
+            var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline, proposal);
+            node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
+            if (forwarded is Forwarded.Answered or Forwarded.Recovered)
+            {
+                // Either the client has the leader's response, or the proposal has the outcomes.
                 return _relayed;
             }
 
-            if (forwarded == Forwarded.NothingDone || !request.MayChange)
+            request.DeclinedBy = forwarded == Forwarded.NothingDone ? leader.Id : null;
+            if (forwarded is Forwarded.NothingDone or Forwarded.Discarded || !request.MayChange)
             {
                 return await BackOffAsync(request, leader, tries, deadline);
             }
@@ -127,13 +133,17 @@ internal static class Forwarding
         RequestContext request,
         Member leader,
         ReadOnlyMemory<byte> body,
-        Deadline deadline
+        Deadline deadline,
+        ForwardedProposal? proposal
     )
     {
-        using var attempt = Deadline.Start(deadline.Remaining, request.Node.Time);
-        using var withRequest = attempt.ExpireWith(deadline.Token);
-        using var withLeader = attempt.ExpireWith(request.Node.Consensus.WhenReplaced(leader));
-        return await request.ForwardAsync(leader, body, attempt);
+        var (firstPart, parts) = proposal?.Parts ?? default;
+        using var attempt = new ForwardAttempt(request, leader, deadline, firstPart, parts);
+        using var withLeader = attempt.Limit.ExpireWith(request.Node.Consensus.WhenReplaced(leader));
+        var forwarded = await request.ForwardAsync(leader, body, attempt.Limit);
+        return forwarded == Forwarded.Unknown && proposal is not null
+            ? await proposal.RecoverAsync(request, leader, attempt) ?? forwarded
+            : forwarded;
     }
 
     /// <summary>
@@ -152,14 +162,7 @@ internal static class Forwarding
             return false;
         }
 
-        if (request.IsIdempotent)
-        {
-            return true;
-        }
-
-        // An idempotency key protects a single write. That is sent again only once: the retry sets MayBeApplied.
-        var isProtectedByKey = proposal is { IsSingleWrite: true } && request.Options.IsRetryable;
-        return isProtectedByKey && !request.MayBeApplied && !deadline.IsExpired;
+        return request.IsIdempotent || (proposal?.IsProtectedByKey(request) == true && !deadline.IsExpired);
     }
 
     private static Problem OutcomeUnknown(RequestContext request, Member leader) =>

@@ -25,22 +25,9 @@ internal static class LeaderPath
         for (var tries = 0; ; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
-
-            // Reject a revoked caller, and a session token for a revision that the cluster has lost.
-            if (
-                leads
-                && (
-                    await Reauthorization.CheckAsync(request, deadline)
-                    ?? await SessionCheck.SettleAsync(request, deadline)
-                )
-                    is { } outdated
-            )
-            {
-                await request.RejectAsync(outdated);
-                return;
-            }
-
-            var result = leads ? await decide(request, deadline.Token) : null;
+            var result = leads
+                ? await LeaderChecks.RejectAsync(request, deadline) ?? await decide(request, deadline.Token)
+                : null;
             // A request is forwarded only once: NotLeader makes the node that forwarded it look for the leader again.
             // TryAsync returns null if it got no response from a leader, and then this loop tries again. At the
             // deadline it returns a rejection.

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Api;
@@ -31,9 +32,9 @@ internal static class ProposalPath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                if (await Reauthorization.CheckAsync(request, deadline) is { } revoked)
+                if (await LeaderChecks.RejectAsync(request, deadline) is { } rejected)
                 {
-                    return conclude(request, null, new Result.Rejected(revoked));
+                    return conclude(request, null, rejected);
                 }
 
                 var (proposal, rejection) = await Proposals.DecideAsync(request, change, key: null, deadline);
@@ -54,7 +55,7 @@ internal static class ProposalPath
 
             // The leader must examine a removal of many rows and a write under a quota, so it gets the request itself.
             var needsLeader = removesMany || StoredBytes.AppliesTo(request);
-            var forwarded = new ForwardedTransaction(transactions: needsLeader ? null : [transaction]);
+            var forwarded = new ForwardedTransaction(change, transactions: needsLeader ? null : [transaction]);
 
             // This node does not lead, or it led a moment ago and has rejected the proposal (isRejectedHere). A result
             // of null means that it should try again.
@@ -79,13 +80,19 @@ internal static class ProposalPath
 
         public override bool PutsOnLease => true;
 
+        // A leader that gets the request itself may propose other transactions than this one, so the part is a hash.
+        public override int? Part => (int)(XxHash3.HashToUInt64(transaction.Span) >> 34) + 1;
+
         public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
     }
 
     /// <summary>Forwards a transaction to the leader without its request, and stores the leader's response.</summary>
-    private sealed class ForwardedTransaction(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal
+    private sealed class ForwardedTransaction(EncodedChange change, ReadOnlyMemory<byte>[]? transactions)
+        : ForwardedProposal
     {
         public Proposal? Response { get; private set; }
+
+        public override (int First, int Count) Parts => (change.Part!.Value, 1);
 
         // Otherwise the request itself would be forwarded whenever tracing is on.
         protected override bool IsTraced => false;
@@ -94,10 +101,6 @@ internal static class ProposalPath
 
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) => transactions;
 
-        protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses)
-        {
-            Response = responses[0];
-            return default;
-        }
+        protected override void Conclude(RequestContext request, Proposal[] responses) => Response = responses[0];
     }
 }

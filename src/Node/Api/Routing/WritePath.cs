@@ -24,16 +24,9 @@ internal static class WritePath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                // Reject a revoked caller, and a session token for a revision that the cluster has lost.
-                if (
-                    (
-                        await Reauthorization.CheckAsync(request, deadline)
-                        ?? await SessionCheck.SettleAsync(request, deadline)
-                    ) is
-                    { } outdated
-                )
+                if (await LeaderChecks.RejectAsync(request, deadline) is { } rejected)
                 {
-                    await request.RejectAsync(outdated);
+                    await request.RespondAsync(rejected);
                     return;
                 }
 
@@ -58,17 +51,18 @@ internal static class WritePath
             }
 
             // This node does not lead, or no longer. A null result means that the write is to be tried again.
+            var forwarded = new ForwardedWrite(write, body);
             var result = await Forwarding.TryWriteAsync(
                 request,
                 body,
                 deadline,
                 tries,
                 isRejectedHere: leads,
-                new ForwardedWrite(write, body)
+                forwarded
             );
             if (result is not null)
             {
-                await request.RespondAsync(result);
+                await request.RespondAsync(forwarded.Response ?? result);
                 return;
             }
         }
@@ -99,7 +93,12 @@ internal static class WritePath
     /// </summary>
     private sealed class ForwardedWrite(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
     {
+        /// <summary>The response, if this node has built it.</summary>
+        public Result? Response { get; private set; }
+
         public override bool IsSingleWrite => true;
+
+        public override (int First, int Count) Parts => write.Part is { } part ? (part, 1) : default;
 
         /// <summary>
         /// The transaction with its idempotency key; null if the leader needs the whole request. It does if only it can
@@ -121,7 +120,7 @@ internal static class WritePath
             Deadline deadline
         ) => responses[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
 
-        protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
-            request.RespondAsync(write.ResultOf(request, new Decision(responses[0], Rejection: null)));
+        protected override void Conclude(RequestContext request, Proposal[] responses) =>
+            Response = write.ResultOf(request, new Decision(responses[0], Rejection: null));
     }
 }

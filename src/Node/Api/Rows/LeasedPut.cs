@@ -20,6 +20,8 @@ internal sealed class LeasedPut(
 
     public override bool PutsOnLease => _row.Lease > 0;
 
+    public override int? Part => 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, _row.Table, _row.Key, _row.Lease);
 

@@ -41,6 +41,11 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
             ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
             : base.OneByOne;
 
+    /// <summary>Whether it is only a step of a larger removal.</summary>
+    public bool IsStep { get; init; }
+
+    public override int? Part => IsStep ? null : 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? caller.Require(TableName, Range);
 

@@ -11,6 +11,8 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
 {
     public byte[] Key => key;
 
+    public override int? Part => 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableNames.KeyValue, key);
 

@@ -42,7 +42,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
 
             // Each step gets the request's full timeout, so that a long range is not left half removed.
             using var limit = request.StartDeadline();
-            var step = new RangeWrite(table, rest with { End = stepEnd ?? rest.End });
+            var step = new RangeWrite(table, rest with { End = stepEnd ?? rest.End }) { IsStep = true };
             var isLast = stepEnd is null;
             var decision = await Proposals.DecideAsync(request, step, isLast ? key : null, limit);
             var result = step.ResultOf(request, decision);

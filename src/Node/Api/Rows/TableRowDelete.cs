@@ -24,6 +24,8 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         return table == TableNames.KeyValue ? delete : new TableRowDelete(table, delete);
     }
 
+    public override int? Part => 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, table, delete.Key);
 

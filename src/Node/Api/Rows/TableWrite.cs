@@ -14,6 +14,8 @@ internal abstract class TableWrite(string table) : Write
     /// </summary>
     protected virtual Operation? RowRewrite => null;
 
+    public override int? Part => 0;
+
     public override ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,

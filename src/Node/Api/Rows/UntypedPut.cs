@@ -19,6 +19,8 @@ internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> p
 
     public override bool PutsOnLease => _put.PutsOnLease;
 
+    public override int? Part => 0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) => _put.Authorize(request, caller);
 
     public override Plan Prepare(RequestContext request)

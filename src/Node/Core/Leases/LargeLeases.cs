@@ -32,6 +32,9 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <summary>The fences of the request, which each step must pass.</summary>
     public ImmutableArray<Fence> Fences { get; init; } = [];
 
+    /// <summary>Set if another node has forwarded the request.</summary>
+    public ProposalOrigin? Origin { get; init; }
+
     /// <summary>Removes rows of a lease that exceeds the budget, until only those of one step are left.</summary>
     /// <param name="term">The Raft term in which it expired; 0 when it is revoked.</param>
     /// <param name="maxCost">The maximum disk space in bytes that a step, or the end, may need.</param>
@@ -50,7 +53,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeInEnvelope(key: null, Fences.AsSpan(), entry);
-            var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation);
+            var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation, origin: Origin);
             switch (response)
             {
                 case Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } }:

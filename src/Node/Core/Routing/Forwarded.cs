@@ -10,4 +10,10 @@ internal enum Forwarded
 
     /// <summary>It was sent and no response came.</summary>
     Unknown,
+
+    /// <summary>No response came, and this node has found the outcome in its own log.</summary>
+    Recovered,
+
+    /// <summary>No response came, and this node's log shows that the write will never be committed.</summary>
+    Discarded,
 }

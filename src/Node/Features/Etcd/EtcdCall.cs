@@ -44,6 +44,8 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
 
     public override void ChargeRows(long read, long rewritten) => http.ChargeRows(read, rewritten);
 
+    public override void Abort() => http.Abort();
+
     public override void CountScanned(long rows) => http.CountScanned(rows);
 
     /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>

@@ -230,6 +230,7 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
             return EtcdStatus.DeadlineExceeded;
         }
 
+        var startedAt = api.Time.GetTimestamp();
         var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
         if (!method.IsPublic)
         {
@@ -263,9 +264,10 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
             _usageMarker.Record();
         }
 
-        var startedAt = api.Time.GetTimestamp();
         var arrivedAtOnce = method.TryReceive(stream);
-        var (request, fault) = arrivedAtOnce ?? await ReceiveAsync(http, method, stream, clientTimeout);
+        var (request, fault) =
+            arrivedAtOnce
+            ?? await ReceiveAsync(http, method, stream, clientTimeout - api.Time.GetElapsedTime(startedAt));
         if (fault is not null)
         {
             return fault;
@@ -384,6 +386,11 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
                 return EtcdStatus.NoLeader;
             }
 
+            if (call.IsLate)
+            {
+                return usesClientTimeout ? EtcdStatus.DeadlineExceeded : EtcdStatus.TimedOut;
+            }
+
             var reply = await method.RespondAsync(call, stream, request);
             reply = call.HasReservedResponse ? reply : await ReserveResponseAsync(call, method, reply);
             // A wait that times out reports Unavailable. If it was the client's own deadline that ended it, report that
@@ -435,6 +442,7 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
             AuthorizedAt = http.AuthorizedAt,
             Credentials = credentials,
             IsForwarded = IsForwarded(http),
+            Origin = http.Origin,
             NeedsLeader = http.Request.Headers["hasleader"].ToString() == "true",
         };
 

@@ -67,6 +67,7 @@ internal static class LeaderCalls
         using var request = forwarder.PostTo(leader, $"/etcdserverpb.{method.Name}", call.Credentials);
         using var body = new ForwardedBody(GrpcFrames.Frame(call.Request.ToByteArray()));
         request.Content = body;
+        Forwarder.AddAttemptHeader(request, call);
         body.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
         request.Headers.TryAddWithoutValidation("TE", "trailers");
         request.Headers.TryAddWithoutValidation(

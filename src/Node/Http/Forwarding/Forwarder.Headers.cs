@@ -11,11 +11,20 @@ namespace RaftCluster.Node.Http;
 /// </content>
 internal sealed partial class Forwarder
 {
+    public static void AddAttemptHeader(HttpRequestMessage request, RequestContext call)
+    {
+        if (call.OutgoingOrigin is { } origin)
+        {
+            request.Headers.TryAddWithoutValidation(HeaderNames.Attempt, origin.ToHeader());
+        }
+    }
+
     /// <summary>Sets the headers of a forwarded request. The leader may work on it for the time <c>wait</c>.</summary>
     private void CopyRequestHeaders(Call call, HttpRequestMessage request, TimeSpan wait)
     {
         CopyOptionHeaders(call, request);
         CopyCredentials(call, request);
+        AddAttemptHeader(request, call);
 
         // This header marks a client's retry. A replica of a placed table must see it, or it would add to a sum twice.
         if (call.Request.Headers.TryGetValue(HeaderNames.IdempotencyRepeat, out var repeat))

@@ -14,7 +14,14 @@ internal sealed class ReadMeters
 
     // These labels are in the order of the enums ReadGateResult and Forwarded, whose values index them.
     private static readonly string[] _gateResults = ["open", "no_leader", "not_caught_up"];
-    private static readonly string[] _forwardResults = ["answered", "nothing_done", "unknown"];
+    private static readonly string[] _forwardResults =
+    [
+        "answered",
+        "nothing_done",
+        "unknown",
+        "recovered",
+        "discarded",
+    ];
 
     // One counter for each level and gate result, level by level.
     private readonly ICounter[] _gateChecks;

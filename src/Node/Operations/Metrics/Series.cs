@@ -286,7 +286,7 @@ internal static class Series
     public static readonly SeriesDefinition Forwards = Counter(
         "raftcluster_forwarded_requests_total",
         "Requests forwarded to the leader, by result.",
-        3,
+        5,
         "result"
     );
 

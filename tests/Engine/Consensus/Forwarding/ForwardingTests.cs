@@ -1,6 +1,9 @@
 using System.Buffers;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus.Forwarding;
@@ -32,6 +35,47 @@ public sealed class ForwardingTests
             })
         );
         Assert.Equal(leader.Status.Term, ((Proposal.Done)answers![0]).Term);
+    }
+
+    [Fact]
+    public async Task Attempt_is_proposed_only_in_its_term_and_before_its_deadline()
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        var leader = await cluster.LeaderAsync(Cancellation);
+        Assert.Null(await leader.AllowAsync(EntryFormats.OfAttemptTags, Cancellation));
+        await cluster.JoinAsync("n2", Promotion.Never, Cancellation);
+        await cluster["n2"].WaitForAppliedAsync(leader.Status.LastIndex, Cancellation);
+        using var watch = cluster["n2"].WatchAttempt(leader.LedTerm, timeLeft: null, firstPart: 0, parts: 2)!;
+        var batch = new ProposalBatch([Put("a"), Put("a")], TimeSpan.FromMinutes(1), Origin: watch.Origin);
+        var expired = batch with { Origin = watch.Origin with { Expires = 1 } };
+        var ofOtherTerm = batch with { Origin = watch.Origin with { Term = leader.LedTerm - 1 } };
+
+        var link = cluster["n2"].Core.Peers.Find("n1")!.Link!;
+        var responses = await link.ProposeAsync([expired, ofOtherTerm, batch], Cancellation);
+        await cluster["n2"].WaitForAppliedAsync(leader.Status.LastIndex, Cancellation);
+
+        Assert.All(responses[0]!.Concat(responses[1]!), response => Assert.IsType<Proposal.NotLeader>(response));
+        Assert.Equal(
+            [new Outcome.Written(1, 1), new Outcome.Written(2, 2)],
+            watch.Outcomes()!.Select(found => ((Proposal.Done)found).Outcome)
+        );
+    }
+
+    [Theory]
+    [InlineData(9, 2, 2, true)]
+    [InlineData(9, 2, 1, false)] // Its term goes on.
+    [InlineData(9, 3, 2, false)] // A snapshot has hidden an entry.
+    [InlineData(8, 2, 2, false)] // The leader tags nothing.
+    public void Attempt_is_discarded_only_if_its_whole_term_was_seen(int version, long index, long term, bool isKnown)
+    {
+        var tracker = new AttemptTracker(() => 1, _ => version, TimeProvider.System);
+        tracker.OnApplied(new LogEntry(1, 1, LogEntryKind.Empty, default), []);
+        using var watch = tracker.Begin(term: 1, timeLeft: null, firstPart: 0, parts: 1);
+
+        tracker.OnApplied(new LogEntry(index, term, LogEntryKind.Empty, default), []);
+
+        Assert.Equal(isKnown, watch.Settled.IsCancellationRequested);
+        Assert.Equal(isKnown ? new Proposal.NotLeader() : null, watch.Outcomes()?.Single());
     }
 
     [Fact]

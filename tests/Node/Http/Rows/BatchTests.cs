@@ -208,7 +208,8 @@ public sealed class BatchTests
 
         var answer = await SendAsync(
             node,
-            $$"""{"items":[{"op":"put","key":"x","value":"1"},{"op":"put","key":"y","value":"1"{{(hasKey ? ",\"idempotencyKey\":\"k\"" : "")}}}]}"""
+            $$"""{"items":[{"op":"put","key":"x","value":"1"},{"op":"put","key":"y","value":"1"{{(hasKey ? ",\"idempotencyKey\":\"k\"" : "")}}}]}""",
+            "Raft-Forwarded-By: n2"
         );
 
         var items = answer.Json.GetProperty("items");

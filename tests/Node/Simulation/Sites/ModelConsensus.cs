@@ -74,7 +74,8 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         CancellationToken cancellation,
-        bool deferred = false
+        bool deferred = false,
+        ProposalOrigin? origin = null
     )
     {
         if (LedTerm == 0 || cancellation.IsCancellationRequested)

@@ -108,6 +108,12 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
+        if (_route.RemoteHome is not null && !await LeaderChecks.TryBypassLogAsync(request))
+        {
+            await request.RespondAsync(new Result.NotLeader());
+            return;
+        }
+
         // A marker is stored here before a write with an idempotency key goes to another site. So finding one
         // (markerRevision is not null) means that this is a retry.
         var (markerRevision, rejection) = keys is null

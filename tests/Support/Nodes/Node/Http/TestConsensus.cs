@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
 
@@ -108,11 +109,21 @@ internal sealed partial class TestConsensus(
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         TimeSpan wait,
         long authorizedAt,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        ProposalOrigin? origin = null
     ) =>
         ForwardsProposals && authorizedAt >= Peers[0].AccessIndex
-            ? [await Peers[0].ProposeAsync(transactions.Single(), Durability.Quorum, cancellation)]
+            ? [await Peers[0].ProposeAsync(transactions.Single(), Durability.Quorum, cancellation, origin: origin)]
             : null;
+
+    /// <summary>Finds forwarded writes in this node's log; null if it does not look for them.</summary>
+    public AttemptTracker? Attempts { get; set; }
+
+    /// <summary>Happens between a commit and its response.</summary>
+    public Func<Task>? AfterProposal { get; set; }
+
+    public IAttemptWatch? WatchAttempt(long term, TimeSpan? timeLeft, int firstPart, int parts) =>
+        Attempts?.Begin(term, timeLeft, firstPart, parts);
 
     private long AccessIndex => store.AccessIndex;
 
@@ -170,7 +181,8 @@ internal sealed partial class TestConsensus(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         CancellationToken cancellation,
-        bool deferred = false
+        bool deferred = false,
+        ProposalOrigin? origin = null
     )
     {
         if (!deferred)
@@ -194,6 +206,13 @@ internal sealed partial class TestConsensus(
             return new Proposal.NotLeader();
         }
 
+        var proposal = Commit(transaction, durability, origin);
+        await (AfterProposal?.Invoke() ?? Task.CompletedTask);
+        return proposal;
+    }
+
+    private Proposal Commit(ReadOnlyMemory<byte> transaction, Durability durability, ProposalOrigin? origin)
+    {
         lock (_applying)
         {
             var pending = new PendingProposal(transaction, durability) { WorstCost = EntryCost.Unbounded };
@@ -203,7 +222,7 @@ internal sealed partial class TestConsensus(
             }
 
             Proposed++;
-            var entry = Compose([transaction]);
+            var entry = Compose([transaction], origin is null ? [] : [new AttemptTag(0, origin.Attempt, origin.Part)]);
             var index = _log.Count + 1;
             var outcome = Apply(index, Leadership.Term, entry)[0];
             foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
@@ -366,12 +385,13 @@ internal sealed partial class TestConsensus(
     {
         _log.Add((term, entry));
         var outcomes = store.Apply(index, term, entry);
+        Attempts?.OnApplied(new LogEntry(index, term, LogEntryKind.Command, entry), outcomes);
         Changed.Raise();
         return outcomes;
     }
 
-    private byte[] Compose(ReadOnlySpan<ReadOnlyMemory<byte>> transactions) =>
-        EntryCodec.ComposeEntryForVersion(EntryFormat, RequestId.From(Guid.NewGuid()), EntryTime(), transactions);
+    private byte[] Compose(ReadOnlySpan<ReadOnlyMemory<byte>> transactions, AttemptTag[]? tags = null) =>
+        EntryCodec.ComposeEntryForVersion(EntryFormat, RequestId.From(Guid.NewGuid()), EntryTime(), transactions, tags);
 
     private void Pass(TestConsensus follower)
     {

@@ -1,0 +1,143 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Writes;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Node.Http.Forwarding;
+
+/// <summary>A follower finishes a write without an idempotency key, although its leader never responds.</summary>
+public sealed class LostResponseTests : IAsyncLifetime
+{
+    private const string Json = "Content-Type: application/json";
+    private const string Add = """{"op":"add","key":"n","by":1}""";
+
+    private readonly TaskCompletionSource _frozen = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _thawed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TestNode _leader = null!;
+    private TestNode _follower = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        (_leader, _follower) = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(30) });
+        _leader.Consensus.EntryFormat = _follower.Consensus.EntryFormat = EntryFormats.OfAttemptTags;
+        _follower.Consensus.Attempts = new AttemptTracker(
+            () => _follower.Store.Applied.Index,
+            _ => EntryFormats.OfAttemptTags,
+            TimeProvider.System
+        );
+        await _leader.SendAsync("PUT", "/v1/tables/t", "{}", Json);
+        await _leader.SendAsync("PUT", "/v1/tables/t/rows/a", "{}", Json);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _thawed.SetResult();
+        await _follower.DisposeAsync();
+        await _leader.DisposeAsync();
+    }
+
+    [Theory]
+    [InlineData("PUT", "/v1/kv/a", "1", 201, true)]
+    [InlineData("PUT", "/v1/kv/a", "1", 201, false)]
+    [InlineData("DELETE", "/v1/tables/t/rows/a", null, 200, true)]
+    [InlineData("PATCH", "/v1/tables/t/rows/a", """{"b":1}""", 200, true)]
+    [InlineData("POST", "/v1/tables/t/rows", "{}", 201, true)]
+    [InlineData("POST", "/v1/txn", $$"""{"then":[{{Add}}]}""", 200, true)]
+    public async Task Write_at_a_frozen_leader_is_applied_once(
+        string method,
+        string target,
+        string? body,
+        int status,
+        bool isCommitted
+    )
+    {
+        var before = _follower.Store.Applied.Revision;
+        _leader.Consensus.BeforeProposal = isCommitted ? null : FreezeAsync;
+        _leader.Consensus.AfterProposal = FreezeAsync;
+
+        var response = await FailOverDuringAsync(_follower.SendAsync(method, target, body, Json));
+
+        Assert.Equal((status, before + 1), (response.Status, _follower.Store.Applied.Revision));
+        Assert.Null(response["Raft-Replayed"]);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Partly_committed_batch_goes_on_with_its_remainder(bool followerLeads)
+    {
+        var proposed = 0;
+        _leader.Consensus.BeforeProposal = () => ++proposed == 2 ? FreezeAsync() : Task.CompletedTask;
+        _follower.Consensus.ForwardsProposals = true;
+        var batch = $$"""{"items":[{"op":"delete","table":"none","key":"a"},{{Add}},{{Add}}]}""";
+
+        var response = await FailOverDuringAsync(_follower.SendAsync("POST", "/v1/batch", batch, Json), followerLeads);
+
+        var items = response.Json.GetProperty("items").EnumerateArray().ToList();
+        Assert.Equal(404, items[0].GetProperty("status").GetInt32());
+        Assert.Equal([1, 2], items.Skip(1).Select(item => item.GetProperty("value").GetInt32()));
+    }
+
+    [Fact]
+    public async Task Range_delete_of_etcd_reports_what_a_frozen_leader_removed()
+    {
+        await _leader.PutAsync("a", "1");
+        _leader.Consensus.AfterProposal = FreezeAsync;
+
+        var sent = _follower.SendAsync("POST", "/v3/kv/deleterange", """{"key":"YQ==","range_end":"Yg=="}""", Json);
+
+        Assert.Equal("1", (await FailOverDuringAsync(sent)).Json.GetProperty("deleted").GetString());
+    }
+
+    [Fact]
+    public async Task Write_that_may_have_bypassed_the_log_stays_unknown()
+    {
+        using var replaced = new CancellationTokenSource();
+        _follower.Consensus.Replaced = replaced.Token;
+        _follower.Consensus.IsCutOff = true;
+        await _leader.SendAsync("PUT", "/v1/tables/new", """{"leaderless":{}}""", Json);
+        _leader.Consensus.AfterProposal = FreezeAsync;
+        var sent = _follower.SendAsync("PUT", "/v1/tables/new/rows/a", "{}", Json);
+        await Task.WhenAny(_frozen.Task, sent);
+
+        _follower.Consensus.Reconnect();
+        Elect(_follower);
+        await replaced.CancelAsync();
+
+        Assert.Equal("unknown", (await sent).Outcome);
+    }
+
+    [Fact]
+    public async Task Expired_write_is_declined_but_clock_skew_fails_none()
+    {
+        var expired = $"RaftCluster-Attempt: {new ProposalOrigin(0, 0, Expires: 1).ToHeader()}";
+        Assert.Equal("not-applied", (await _leader.PutAsync("a", "1", "Raft-Forwarded-By: n2", expired)).Outcome);
+
+        _leader.Consensus.Clock = new Tomorrow();
+        Assert.Equal(201, (await _follower.PutAsync("a", "1")).Status);
+    }
+
+    private Task FreezeAsync()
+    {
+        _frozen.TrySetResult();
+        return _thawed.Task;
+    }
+
+    private async Task<Answer> FailOverDuringAsync(Task<Answer> sent, bool followerLeads = true)
+    {
+        Assert.Same(_frozen.Task, await Task.WhenAny(_frozen.Task, sent));
+        Elect(followerLeads ? _follower : _leader);
+        return await sent;
+    }
+
+    private void Elect(TestNode next)
+    {
+        _leader.Consensus.LoseLeader();
+        next.Consensus.Lead();
+        next.Consensus.Do(new Command.Delete("kv", "absent"u8.ToArray(), Precondition.None));
+    }
+
+    private sealed class Tomorrow : TimeProvider
+    {
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(1);
+    }
+}
