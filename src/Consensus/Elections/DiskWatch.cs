@@ -51,7 +51,7 @@ internal sealed partial class DiskWatch(
     public bool IsBetter(string voter) => Locked(rules => rules.IsBetter(voter));
 
     /// <summary>
-    /// Whether this leader counts a voter as present, although appends to it time out. When all disks are slow, an
+    /// Whether this leader counts a voter as present, although appends to it time out. When most disks are slow, an
     /// election would only add syncs. This commits nothing, and confirms no read.
     /// </summary>
     public bool Excuses(PeerMember voter) =>
@@ -106,12 +106,20 @@ internal sealed partial class DiskWatch(
         lock (_gate)
         {
             var isSyncing = log.LastIndex > log.SyncedIndex || !_probe.IsCompleted;
+            var awaitsCommit = raft.IsLeading && log.LastIndex > progress.Committed;
             _rules.Tick(
-                new DiskView(log.Syncs.Count, isSyncing, log.Syncs.Median, Applying(), peers.VoterNames, jitter)
+                new DiskView(
+                    log.Syncs.Count,
+                    isSyncing,
+                    log.Syncs.Median,
+                    Applying(),
+                    peers.VoterNames,
+                    jitter,
+                    awaitsCommit ? progress.Committed + 1 : 0
+                )
             );
 
             // A leader must learn that its own disk hangs too, before it steps down for its followers' silence.
-            var awaitsCommit = raft.IsLeading && log.LastIndex > progress.Committed;
             if (_rules.NeedsProbe(IsOtherWritePending() || awaitsCommit))
             {
                 _probe = log.ProbeAsync();

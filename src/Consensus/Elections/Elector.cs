@@ -97,6 +97,7 @@ internal sealed partial class Elector(
                 KnowsLeader = raft.Leader is not null,
                 Disk = disk(),
                 IsWithdrawn = raft.IsWithdrawn,
+                IsSavingVote = raft.IsSavingVote,
                 LostLogEnd = LostLogEnd,
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
@@ -202,6 +203,7 @@ internal sealed partial class Elector(
     /// <summary>Runs the election of a term, and returns the voters who elected this node; none if it lost.</summary>
     public Task<string[]> CollectVotesAsync(long term)
     {
+        raft.OnVotingStarted();
         Poll poll;
         var votes = new TaskCompletionSource<string[]>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_gate)
@@ -333,42 +335,59 @@ internal sealed partial class Elector(
 
     private async Task PollVoterAsync(Poll poll, string voter)
     {
-        var ballot = Ballot.Unreachable;
         try
         {
-            // Requests must not pile up for a voter that hangs, so a queued request is dropped if a later poll has
-            // replaced its own.
-            bool IsStillNeeded() => Locked(() => _currentPoll == poll);
-
-            var response = peers.Find(voter) is { } peer
-                ? await peer.RequestVoteAsync(poll.Request, IsStillNeeded, _stopping.Token)
-                : null;
-            if (response is { } reply)
+            do
             {
-                // Real votes use the response codes of pre-votes too.
-                ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
-                // Step down if a voter is in a later term. The response to a pre-vote never changes the term.
-                if (poll.Request.Kind != VoteKind.PreVote && reply.Term > poll.Request.Term)
+                var askedAt = contact.Now;
+                var ballot = await AskAsync(poll, voter);
+                TimeSpan? pause;
+                lock (_gate)
                 {
-                    OnLaterTerm(reply.Term);
+                    pause = rules.Record(poll, voter, ballot, took: contact.Now - askedAt);
+                    if (_currentPoll == poll)
+                    {
+                        _lastResponses = poll.Responses;
+                    }
                 }
-            }
+
+                Evaluate();
+                if (pause is null)
+                {
+                    return;
+                }
+
+                await Task.Delay(pause.Value, time, _stopping.Token);
+            } while (Locked(() => rules.IsOpen(poll)));
         }
         catch (OperationCanceledException)
         {
-            return; // The node is stopping.
+            // The node is stopping.
         }
+    }
 
-        lock (_gate)
+    private async Task<Ballot> AskAsync(Poll poll, string voter)
+    {
+        // Requests must not pile up for a voter that hangs, so a queued request is dropped if a later poll has
+        // replaced its own.
+        bool IsStillNeeded() => Locked(() => _currentPoll == poll);
+
+        var response = peers.Find(voter) is { } peer
+            ? await peer.RequestVoteAsync(poll.Request, IsStillNeeded, _stopping.Token)
+            : null;
+        if (response is not { } reply)
         {
-            poll.Add(voter, ballot);
-            if (_currentPoll == poll)
-            {
-                _lastResponses = poll.Responses;
-            }
+            return Ballot.Unreachable;
         }
 
-        Evaluate();
+        // Step down if a voter is in a later term. The response to a pre-vote never changes the term.
+        if (poll.Request.Kind != VoteKind.PreVote && reply.Term > poll.Request.Term)
+        {
+            OnLaterTerm(reply.Term);
+        }
+
+        // Real votes use the response codes of pre-votes too.
+        return reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
     }
 
     // Counts and logs a campaign, once, at its first step.

@@ -114,7 +114,8 @@ internal sealed partial class RaftCore
         {
             if (isContact)
             {
-                Contact.EndRequest(isAccepted ? sender : null);
+                // A leader cancels a request that a slow disk holds for too long, and that was contact too.
+                Contact.EndRequest(isAccepted || request.Term == _storage.Votes.Term ? sender : null);
             }
             else if (isAccepted)
             {

@@ -57,13 +57,17 @@ internal static class ElectionControl
         }
         finally
         {
-            Restore(node, usualTimeout);
+            Replace(node, TimeSpan.Zero, usualTimeout);
         }
     }
 
-    /// <summary>Gives a node its usual timeout back.</summary>
-    public static void Restore(RaftCluster<PeerMember> node, TimeSpan usualTimeout) =>
-        Timeout(node) = (int)usualTimeout.TotalMilliseconds;
+    /// <summary>Gives a node a timeout again.</summary>
+    public static void Restore(RaftCluster<PeerMember> node, TimeSpan timeout) =>
+        Timeout(node) = (int)timeout.TotalMilliseconds;
+
+    /// <summary>Replaces a temporary timeout, unless another thread has set a different one meanwhile.</summary>
+    public static void Replace(RaftCluster<PeerMember> node, TimeSpan temporary, TimeSpan usual) =>
+        Interlocked.CompareExchange(ref Timeout(node), (int)usual.TotalMilliseconds, (int)temporary.TotalMilliseconds);
 
     /// <summary>How long the library waits for a heartbeat before it lets this node campaign by itself.</summary>
     public static TimeSpan TimeoutOf(RaftCluster<PeerMember> node) => TimeSpan.FromMilliseconds(Timeout(node));

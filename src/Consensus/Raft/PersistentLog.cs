@@ -46,6 +46,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     // Completed and replaced whenever the term rises.
     private TaskCompletionSource _nextTerm = null!;
     private long _leaderTerm;
+    private volatile bool _isSavingVote;
 
     // The compiler requires a constructor. It is never called.
     private PersistentLog()
@@ -122,6 +123,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     /// <summary>Whether this node stands, or stood, for election in the current term.</summary>
     public bool VotedForSelf => _votes.VotedFor.Span.SequenceEqual(_self);
+
+    /// <summary>Whether a new term or vote is being written.</summary>
+    public bool IsSavingVote => _isSavingVote;
 
     /// <summary>Completes when this node's term rises.</summary>
     public Task NextTerm => Volatile.Read(ref _nextTerm).Task;
@@ -228,8 +232,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             Invariant.Holds(vote.IsEmpty || vote.SequenceEqual(CandidateName), "a node votes once in a term");
             if (vote.IsEmpty)
             {
-                BeforeVote?.Invoke();
-                _votes.Save(_votes.Term, CandidateName);
+                SaveVote(_votes.Term, CandidateName);
             }
         }
 
@@ -368,13 +371,26 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     private void SaveTerm(long term, ReadOnlySpan<byte> vote)
     {
-        if (!vote.IsEmpty)
-        {
-            BeforeVote?.Invoke();
-        }
-
-        _votes.Save(term, vote);
+        SaveVote(term, vote);
         Interlocked.Exchange(ref _nextTerm, NewSource()).SetResult();
+    }
+
+    private void SaveVote(long term, ReadOnlySpan<byte> vote)
+    {
+        _isSavingVote = true;
+        try
+        {
+            if (!vote.IsEmpty)
+            {
+                BeforeVote?.Invoke();
+            }
+
+            _votes.Save(term, vote);
+        }
+        finally
+        {
+            _isSavingVote = false;
+        }
     }
 
     private ReadOnlySpan<byte> CandidateName

@@ -3,6 +3,7 @@ using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
@@ -35,6 +36,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     // The library's usual election timeout. A campaign sets it to zero for a moment, so that it starts at once.
     private readonly TimeSpan _timeout;
 
+    // The library's limit for an election. The election rules end it before that.
+    private readonly TimeSpan _votingTimeout;
+
     // How long TakeOverAsync blocks appends at most, while it waits for its election to start. On a busy machine
     // that can take long, and a hand-over whose election is dropped pauses writes until it times out.
     private readonly TimeSpan _campaignStartTimeout;
@@ -57,6 +61,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         _peers = peers;
         _timeout = Configuration.MinTimeout(options);
+        _votingTimeout = (options.ElectionTimeout * ElectionRules.TimeoutsForVotes) + (_timeout * 2);
         _campaignStartTimeout = options.ElectionTimeout / 2;
         _stop = stop;
         Logger = new RoundLogger(logger);
@@ -103,6 +108,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>Whether this node has withdrawn since it was last elected.</summary>
     public bool HasAbandoned => AuditTrail is PersistentLog log && log.LeaderTerm == Volatile.Read(ref _abandonedTerm);
 
+    /// <inheritdoc cref="NodeView.IsSavingVote"/>
+    public bool IsSavingVote => AuditTrail is PersistentLog { IsSavingVote: true };
+
     public long Term => AuditTrail.Term;
 
     /// <summary>
@@ -121,8 +129,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         if (AuditTrail is PersistentLog log)
         {
             // A campaign is triggered by an election timeout of zero. The library limits the election by the same
-            // timeout, so restore the usual one as soon as the election starts.
-            log.BeforeElection = () => ElectionControl.Restore(this, _timeout);
+            // timeout, so set a long one until OnVotingStarted.
+            log.BeforeElection = () => ElectionControl.Restore(this, _votingTimeout);
 
             // An election is void if the library counts it as won without a majority of the newest configuration. The
             // library would then not campaign again by itself, so return to following.
@@ -269,6 +277,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     public void ForgetLeaderContact() => ElectionControl.ForgetLeaderContact(this);
 
+    /// <summary>Restores the usual timeout, once the library has read the limit for its election.</summary>
+    public void OnVotingStarted() => ElectionControl.Replace(this, _votingTimeout, _timeout);
+
     /// <summary>Clears the known leader, until one makes contact.</summary>
     public void ForgetLeader() => ElectionControl.ForgetLeader(this);
 
@@ -386,8 +397,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         public double HeartbeatThreshold => options.HeartbeatInterval / MinTimeout(options);
 
         // The library's timer never starts an election, because this project's election rules decide that. It only
-        // limits an election's duration, and makes a learner forget a silent leader. The library picks a random timeout
-        // between the two values.
+        // makes a learner forget a silent leader. The library picks a random timeout between the two values.
         public ElectionTimeout ElectionTimeout =>
             new()
             {

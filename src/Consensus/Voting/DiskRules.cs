@@ -9,13 +9,15 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <param name="SyncTime">How long the last ones took.</param>
 /// <param name="Applying">The index of the entry that is being applied; 0 for none.</param>
 /// <param name="Jitter">How far the tick missed its time, which shows how long threads wait for a processor.</param>
+/// <param name="Committing">On a leader, the first index that is not committed; 0 for none.</param>
 internal readonly record struct DiskView(
     long Syncs,
     bool IsSyncing,
     TimeSpan SyncTime,
     long Applying,
     string[] Voters,
-    TimeSpan Jitter
+    TimeSpan Jitter,
+    long Committing = 0
 );
 
 /// <summary>A node's judgement of its disk.</summary>
@@ -46,6 +48,10 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
     private const int LimitsUntilSlow = 3;
     private const int LimitsForAnEntry = 5;
+
+    /// <summary>How long a leader with a quick disk waits for a commit on slow ones. After that they count as hung.</summary>
+    private const int LimitsForACommit = 10;
+
     private const int MaxDoublings = 6;
 
     /// <summary>A smaller difference between two disks is not worth a change of leader.</summary>
@@ -54,6 +60,9 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     private static readonly TimeSpan _forgottenAfter = TimeSpan.FromHours(1);
 
     private readonly Dictionary<string, (DiskReply Reply, TimeSpan RoundTrip, TimeSpan At)> _replies = [];
+
+    // When each voter last reported a long sync. Between two such syncs it may report none.
+    private readonly Dictionary<string, TimeSpan> _heldAt = [];
     private DiskView _view;
     private TimeSpan _jitter;
     private TimeSpan _syncedAt;
@@ -61,6 +70,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     private DiskHealth _reported;
     private Wait? _sync;
     private Wait? _entry;
+    private Wait? _commit;
     private TimeSpan? _slowSince;
 
     // When the disk was last worse than the others, and how often it has become so again after a probation.
@@ -96,6 +106,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         _jitter += (Min(view.Jitter, Period) - _jitter) / 8;
         _sync = view.IsSyncing ? Continue(_sync, view.Syncs) : null;
         _entry = view.Applying > 0 ? Continue(_entry, view.Applying) : null;
+        _commit = view.Committing > 0 ? Continue(_commit, view.Committing) : null;
         _slowSince = IsMajority(IsQuicker) ? _slowSince ?? Now : null;
         Verdict = Judge();
         if (Verdict is { Health: DiskHealth.Slow } or { IsOvertaken: true })
@@ -116,11 +127,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         return _sync is null && (Verdict.IsOvertaken || Now - _syncedAt >= pause);
     }
 
-    /// <summary>The query for all other voters at this tick; null for none. A quick disk needs none.</summary>
+    /// <summary>The query for all other voters at this tick; null for none. Quick disks need none.</summary>
     public DiskQuery? NextQuery()
     {
         var needsProof = IsWaiting && _sync?.IsOvertaken != true && _entry?.IsOvertaken != true;
-        var isDoubted = Verdict.Health != DiskHealth.Ok || _view.SyncTime > _minDifference;
+        var awaitsVoters = AgeOf(_commit) > limit / Factor && AgeOf(_commit) < limit * LimitsForACommit;
+        var isDoubted = Verdict.Health != DiskHealth.Ok || _view.SyncTime > _minDifference || awaitsVoters;
         if (!needsProof && Verdict.Health == _reported && !(isDoubted && Now >= _nextQueryAt))
         {
             return null;
@@ -137,6 +149,11 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     public void OnReply(string voter, TimeSpan askedAt, in DiskReply reply, TimeSpan roundTrip)
     {
         _replies[voter] = (reply, roundTrip, Now);
+        if (reply.SyncTime > limit / Factor)
+        {
+            _heldAt[voter] = Now;
+        }
+
         _sync?.Record(voter, reply.HasSynced && askedAt >= _sync.Since, Now + Period);
         _entry?.Record(voter, reply.Applied >= _entry.Position, Now + Period);
     }
@@ -146,10 +163,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
     /// <summary>Whether a voter is in this term, and is late with its acknowledgements because of its disk.</summary>
     public bool IsHeldByDisk(string voter, long term) =>
-        _replies.TryGetValue(voter, out var known)
-        && Now - known.At <= limit * 2
-        && known.Reply.Term == term
-        && known.Reply.SyncTime > limit / Factor;
+        _heldAt.TryGetValue(voter, out var at) && Now - at <= limit * 2 && _replies[voter].Reply.Term == term;
 
     /// <summary>Whether a voter has reported a term after this one.</summary>
     public bool KnowsTermAfter(long term) => _replies.Values.Any(known => known.Reply.Term > term);
@@ -248,7 +262,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
-    /// <summary>One sync, or the application of one entry, that has not ended.</summary>
+    /// <summary>One sync, one commit, or the application of one entry, that has not ended.</summary>
     private sealed record Wait(long Position, TimeSpan Since)
     {
         /// <summary>For each voter that is ahead: how long this wait had lasted when it first showed that.</summary>

@@ -61,7 +61,14 @@ internal sealed partial class ElectionRules
             return VoteVerdict.Refuse;
         }
 
-        GiveWayToEarlierRank(candidate, view);
+        // Slow disks make an election outlast the slots, and a second candidate would split or void its votes. A
+        // majority that is not busy with it can still elect another, so a hung disk holds up nobody.
+        if (view.IsSavingVote || IsCleared(view, now) || _poll is { Kind: PollKind.Vote or PollKind.Confirmation })
+        {
+            return VoteVerdict.Refuse;
+        }
+
+        GiveWay(candidate, view, now);
         DelayCampaign(now);
         return VoteVerdict.Agree;
     }
@@ -73,13 +80,17 @@ internal sealed partial class ElectionRules
     public void DelayCampaign(TimeSpan now) => _yieldsUntil = now + (_slot * 2);
 
     /// <summary>
-    /// Abandons this node's own pre-vote if the candidate ranks before it. Over a slow network two pre-votes can
-    /// overlap, and if both were won, the real votes would split.
+    /// Abandons this node's own pre-vote if a voter has rejected it, or the candidate ranks before it. If two
+    /// overlapping pre-votes were both won, the real votes would split.
     /// </summary>
-    private void GiveWayToEarlierRank(string candidate, in NodeView view)
+    private void GiveWay(string candidate, in NodeView view, TimeSpan now)
     {
         var hasOrdinaryPreVote = _poll is { Kind: PollKind.PreVote, IsBootstrap: false } && !IsCampaignRequested;
-        if (hasOrdinaryPreVote && view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view))
+        if (hasOrdinaryPreVote && _poll!.HasRejection)
+        {
+            OnPollLost(_poll, view, now);
+        }
+        else if (hasOrdinaryPreVote && view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view))
         {
             _poll = null;
         }

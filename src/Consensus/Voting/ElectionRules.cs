@@ -83,7 +83,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
 
     public bool IsCampaignRequested { get; set; }
 
-    /// <summary>How long a poll stays open before it counts as lost.</summary>
+    /// <summary>How long a poll that needs no disk stays open before it counts as lost.</summary>
     private TimeSpan PollDuration => timeout * 2;
 
     /// <summary>
@@ -115,6 +115,11 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         if (now < _electingUntil)
         {
             return new Step.Wait(_electingUntil - now);
+        }
+
+        if (view.IsSavingVote)
+        {
+            DelayCampaign(now);
         }
 
         var dueAt = CampaignDueAt(view);
@@ -164,7 +169,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
             return $"is in term {view.Term}, not {term}";
         }
 
-        GrantClearance(VoteKind.HandedOver, view, now);
+        GrantClearance(preVote: null, view, now);
         return null;
     }
 
@@ -177,19 +182,6 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         && clearance.Term == view.Term
         && now < clearance.Until
         && (clearance.Kind == VoteKind.HandedOver || clearance.LastContactAt == view.LastContactAt);
-
-    /// <summary>
-    /// Called after the library has raised the term and voted for this node. The caller sends the returned poll to the
-    /// voters.
-    /// </summary>
-    public Poll BeginElection(long term, in NodeView view, TimeSpan now)
-    {
-        // The clearance was given in the previous term, and says whether this election is a hand-over.
-        var kind = _clearance is { } clearance && clearance.Term == term - 1 ? clearance.Kind : VoteKind.Vote;
-        _clearance = null;
-        _poll = NewPoll(PollKind.Vote, new VoteRequest(kind, term, view.LastIndex, view.LastTerm), view, now);
-        return _poll;
-    }
 
     /// <summary>Why the node does not campaign, even on request; null when it may.</summary>
     public string? ReasonNotToCampaign(in NodeView view) => Disqualification(view) ?? (IsDrained ? "is drained" : null);
@@ -294,7 +286,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         }
 
         var request = new VoteRequest(VoteKind.PreVote, view.Term, view.LastIndex, view.LastTerm);
-        _poll = NewPoll(isRollCall ? PollKind.RollCall : PollKind.PreVote, request, view, now);
+        _poll = NewPreVote(isRollCall ? PollKind.RollCall : PollKind.PreVote, request, view, now);
         return new Step.SendPoll(_poll);
     }
 
@@ -310,7 +302,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
 
         if (isWon.Value)
         {
-            GrantClearance(VoteKind.Vote, view, now);
+            GrantClearance(poll, view, now);
             return new Step.Campaign(poll);
         }
 
@@ -334,47 +326,9 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         return new Step.Wait((now < poll.WaitsForAllUntil ? poll.WaitsForAllUntil : poll.Deadline) - now);
     }
 
-    // Waits for the votes. At the end, Step.Count passes them to the library, which leads if they are a majority.
-    private Step ContinueElection(Poll poll, in NodeView view, TimeSpan now)
+    private void GrantClearance(Poll? preVote, in NodeView view, TimeSpan now)
     {
-        var hasTermChanged = view.Term != poll.Request.Term;
-        var isWon = hasTermChanged ? false : poll.IsWon(now);
-        if (isWon is null)
-        {
-            return new Step.Wait(poll.Deadline - now);
-        }
-
-        if (!isWon.Value)
-        {
-            OnPollLost(poll, view, now);
-            return new Step.Count(poll.Request.Term, Votes: []);
-        }
-
-        // A voter that loses its disk during an election forgets its vote, and could then count in two majorities.
-        // For example, with five voters A to E, of which A is the old leader:
-        //   1. D votes for E, loses its disk, and follows A again. A, B and D are a majority.
-        //   2. C votes for E. E, D and C are a majority too.
-        // So a second poll, the confirmation, asks those who voted yes again, and D fails it. A majority of two needs
-        // none, because it is complete with the first vote of another node.
-        var needsConfirmation = poll.Kind == PollKind.Vote && poll.Majority > 2;
-        if (needsConfirmation)
-        {
-            // The first of the votes is this node's own.
-            _poll = new Poll(PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
-            {
-                Deadline = poll.Deadline,
-            };
-            return new Step.SendPoll(_poll);
-        }
-
-        _poll = null;
-        _electingUntil = now + timeout;
-        return new Step.Count(poll.Request.Term, poll.Votes);
-    }
-
-    private void GrantClearance(VoteKind kind, in NodeView view, TimeSpan now)
-    {
-        _clearance = new Clearance(view.Term, kind, view.LastContactAt, now + timeout);
+        _clearance = new Clearance(view.Term, preVote, view.LastContactAt, now + timeout);
         _poll = null;
         _electingUntil = now + (timeout * 2);
     }
@@ -398,14 +352,12 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         }
     }
 
-    private Poll NewPoll(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
+    private Poll NewPreVote(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
     {
-        string[] others = [.. view.Voters.Where(voter => voter != self)];
         var isBootstrap = view.Disk == DiskState.New;
-        var isPreVote = kind is PollKind.RollCall or PollKind.PreVote;
-        var needsAll = NeedsAllToBootstrap && isBootstrap && isPreVote;
+        var needsAll = NeedsAllToBootstrap && isBootstrap;
         var neededVotes = needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1;
-        return new Poll(kind, request, self, others, neededVotes)
+        return new Poll(kind, request, self, OthersIn(view), neededVotes)
         {
             LastContactAt = view.LastContactAt,
             IsBootstrap = isBootstrap,
@@ -437,7 +389,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         // A drained node campaigns only after a long time without a leader, because it may be the only one with the
         // newest entries.
         var leavesItToOthers = IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort;
-        if (Disqualification(view) is not null || leavesItToOthers)
+        if (Disqualification(view) is not null || leavesItToOthers || view.IsSavingVote)
         {
             return false;
         }
@@ -484,5 +436,8 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
     /// <summary>The permission to campaign once, in the term after <paramref name="Term"/>.</summary>
-    private sealed record Clearance(long Term, VoteKind Kind, TimeSpan? LastContactAt, TimeSpan Until);
+    private sealed record Clearance(long Term, Poll? PreVote, TimeSpan? LastContactAt, TimeSpan Until)
+    {
+        public VoteKind Kind => PreVote is null ? VoteKind.HandedOver : VoteKind.Vote;
+    }
 }

@@ -57,6 +57,9 @@ internal readonly record struct NodeView
     /// <summary>Whether its disk is stalled while a majority of the voters works.</summary>
     public bool IsWithdrawn { get; init; }
 
+    /// <summary>Whether it is writing a new term or vote to its disk.</summary>
+    public bool IsSavingVote { get; init; }
+
     /// <summary>For a node that is being rebuilt: the last entry of its old log; null if that is unknown.</summary>
     public LogMark? LostLogEnd { get; init; }
 

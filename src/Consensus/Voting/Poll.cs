@@ -65,11 +65,28 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// <summary>The poll is lost if it is still open then.</summary>
     public TimeSpan Deadline { get; init; }
 
+    /// <summary>Replaces the deadline while the candidate can expect to win; null for a poll that needs no disk.</summary>
+    public TimeSpan? ExtendedDeadline { get; init; }
+
+    /// <summary>The pre-vote that led to this election; null for none, as in a hand-over.</summary>
+    public Poll? PreVote { get; init; }
+
+    /// <summary>The deadline that applies, given the responses so far.</summary>
+    public TimeSpan EndsAt => ExtendedDeadline is { } extended && ExpectsToWin ? extended : Deadline;
+
+    // A missing vote is expected only from a voter that responded to the pre-vote, and so not from a frozen leader.
+    private bool ExpectsToWin =>
+        PreVote is null
+            ? _ballots.Values.All(ballot => ballot == Ballot.Yes)
+            : Votes.Length + others.Except(_ballots.Keys).Count(PreVote.HasReached) >= majority;
+
     /// <summary>Those who agree, the candidate among them.</summary>
     public string[] Votes => [self, .. _ballots.Where(one => one.Value == Ballot.Yes).Select(one => one.Key)];
 
     /// <summary>The other voters' responses, as text for operators.</summary>
     public string Responses => string.Join(", ", _ballots.Select(one => $"{one.Key} {Describe(one.Value)}"));
+
+    public bool HasRejection => _ballots.ContainsValue(Ballot.No);
 
     public void Add(string voter, Ballot ballot) => _ballots[voter] = ballot;
 
@@ -89,8 +106,11 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
             return true;
         }
 
-        return now < Deadline ? null : false;
+        return now < EndsAt ? null : false;
     }
+
+    private bool HasReached(string voter) =>
+        _ballots.TryGetValue(voter, out var ballot) && ballot != Ballot.Unreachable;
 
     // A roll call fails on any response but yes, while it waits for all voters. A bootstrap fails on any rejection.
     private bool IsVetoed(bool waitsForAll)
@@ -100,7 +120,7 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
             return _ballots.Values.Any(ballot => ballot != Ballot.Yes);
         }
 
-        return IsBootstrap && _ballots.ContainsValue(Ballot.No);
+        return IsBootstrap && HasRejection;
     }
 
     private static string Describe(Ballot ballot) =>

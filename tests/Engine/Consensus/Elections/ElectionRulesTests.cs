@@ -152,6 +152,21 @@ public sealed class ElectionRulesTests
         Assert.Equal("n1 disagrees, n3 agrees, n4 agrees", poll.Responses);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Candidate_waits_for_a_slow_voter_but_not_for_a_frozen_leader(bool isSplit)
+    {
+        var (rules, candidate) = (Rules(), _follower with { Term = 6 });
+        Assert.IsType<Step.SendPoll>(rules.Next(_follower, _timeout)).Poll.Add("n3", Ballot.Yes);
+        Assert.IsType<Step.Campaign>(rules.Next(_follower, _timeout));
+        var election = rules.BeginElection(6, candidate, _timeout);
+
+        rules.Record(election, "n3", isSplit ? Ballot.No : Ballot.Unreachable, took: _timeout);
+
+        Assert.Equal(isSplit, rules.Next(candidate, _timeout * (isSplit ? 1.5 : 10)) is Step.Count);
+    }
+
     [Fact]
     public void Heartbeat_after_the_pre_vote_withdraws_the_clearance()
     {

@@ -43,6 +43,7 @@ public sealed class LateAnswerTests
         await using var cluster = await ScriptedCluster.LeadAsync(3, failover: FailoverMode.Automatic);
         var (elector, term) = (cluster.Core.Elector, cluster.LeaderTerm + 1);
         var (asked, yes) = (Channel.CreateUnbounded<VoteKind>(), new TaskCompletionSource<bool>());
+        cluster.Peers["n2"].OnVote = _ => throw new PeerUnavailableException("it is down");
         cluster.Peers["n3"].OnVote = request =>
         {
             // A request of n1's own election may still be on its way.

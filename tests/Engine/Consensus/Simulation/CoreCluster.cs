@@ -94,6 +94,36 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
         return cluster.History;
     }
 
+    /// <summary>Kills the leader when a sync of one follower, or of all, outlasts the timeout of a call.</summary>
+    public static async Task<History> RunSlowElectionAsync(int seed)
+    {
+        var (random, voters) = (new Random(seed), seed % 4 == 0 ? 5 : 3);
+        await using var cluster = new CoreCluster(voters, voters, FailoverMode.Automatic, random)
+        {
+            ElectionTimeout = Timeout * 4,
+        };
+        (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
+        int[] all = [.. Enumerable.Range(0, voters)];
+        foreach (var node in all)
+        {
+            await cluster.StartAsync(node, Loss.Nothing);
+        }
+
+        var schedule = new Schedule(cluster, voters, random, Bound);
+        await schedule.RequireProgressAsync(all);
+        await schedule.RequireAsync(() => all.All(node => cluster[node].IsWhole), () => "a node stays new");
+        var leader = schedule.Leader;
+        int[] rest = [.. all.Except([leader])];
+        int[] slow = seed % 4 < 2 ? rest : [rest[seed % 2]];
+        schedule.Do("slows the disks of", slow, node => cluster.Find(node)!.SyncTime = TimeSpan.FromSeconds(2));
+        schedule.Do("kills", [leader], cluster.Kill);
+        await schedule.RequireAsync(
+            () => rest.Any(node => cluster.Find(node)!.Core.Raft.LeadsWithCommit),
+            () => "no leader commits"
+        );
+        return cluster.History;
+    }
+
     /// <summary>The process that a node has now; null when it never had one.</summary>
     public CoreNode? Find(int node) => _nodes[node];
 

@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// <summary>
 /// The real rules of elections and appends on one thread, in virtual time. A seed replays a run exactly.
 /// </summary>
-internal sealed class ModelCluster : ISimulatedCluster
+internal sealed partial class ModelCluster : ISimulatedCluster
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(600);
 
@@ -155,7 +155,13 @@ internal sealed class ModelCluster : ISimulatedCluster
     /// Sends a request. The answer is null when none comes in time, or the other node is down. An append, which has
     /// <c>bytes</c>, may be disturbed.
     /// </summary>
-    public void Ask<T>(ModelNode from, int to, Func<ModelNode, T?> handle, Action<T?> answered, int? bytes = null)
+    public void Ask<T>(
+        ModelNode from,
+        int to,
+        Action<ModelNode, Action<T?>> handle,
+        Action<T?> answered,
+        int? bytes = null
+    )
         where T : class
     {
         var (target, delay, isOpen) = (_nodes[to], Network.Delay(from.Number, to), true);
@@ -179,16 +185,20 @@ internal sealed class ModelCluster : ISimulatedCluster
                 delay + there,
                 target,
                 () =>
-                {
-                    if (
-                        handle(target) is { } reply
-                        && !Network.IsCut(to, from.Number)
-                        && Disturb(bytes is null ? null : 0) is { } back
+                    handle(
+                        target,
+                        reply =>
+                        {
+                            if (
+                                reply is not null
+                                && !Network.IsCut(to, from.Number)
+                                && Disturb(bytes is null ? null : 0) is { } back
+                            )
+                            {
+                                After(delay + back, from, () => Answer(reply));
+                            }
+                        }
                     )
-                    {
-                        After(delay + back, from, () => Answer(reply));
-                    }
-                }
             );
         }
     }

@@ -32,6 +32,8 @@ internal sealed class ModelNode : ISimulatedNode
     private PendingRead? _proven;
     private TimeSpan _writesFrom;
     private long _timer;
+    private int _appendsInProgress;
+    private long _syncedIndex;
     private bool _knowsLeader;
     private bool _isCandidate;
 
@@ -56,10 +58,18 @@ internal sealed class ModelNode : ISimulatedNode
             ModelCluster.Timeout,
             cluster.Random.NextDouble
         );
+        Disk = new ModelDisk(cluster, this);
         cluster.After(default, this, () => { });
     }
 
     public int Number { get; }
+
+    public ModelDisk Disk { get; }
+
+    /// <inheritdoc cref="DiskView.Committing"/>
+    public long Committing => Leads && _log.Length > Applied ? Applied + 1 : 0;
+
+    public bool LeadsWithCommit => Leads && Applied >= _firstOwnIndex;
 
     public bool IsUp { get; set; } = true;
 
@@ -95,6 +105,9 @@ internal sealed class ModelNode : ISimulatedNode
 
     private History History => _cluster.History;
 
+    /// <summary>The vote has two copies, and a node's first vote also removes the mark of a new directory.</summary>
+    private int SyncsOfAVote => _disk == DiskState.New ? 3 : 2;
+
     private TimeSpan Now => _cluster.Now - _startedAt;
 
     private IEnumerable<int> Others => Enumerable.Range(0, _cluster.Names.Length).Where(other => other != Number);
@@ -111,7 +124,8 @@ internal sealed class ModelNode : ISimulatedNode
             Voters = _cluster.Names,
             PriorityOf = id => _cluster.Priorities[History.NumberOf(id)],
             LastLeader = _lastLeader is { } leader ? _cluster.Names[leader] : null,
-            LastContactAt = _heardAt,
+            LastContactAt = _appendsInProgress > 0 ? Now : _heardAt,
+            IsSavingVote = Disk.IsSavingVote,
         };
 
     /// <summary>The next process on this node's disk.</summary>
@@ -136,6 +150,8 @@ internal sealed class ModelNode : ISimulatedNode
 
     public void Call(bool isCalled) => _cluster.After(default, this, () => _rules.IsCampaignRequested = isCalled);
 
+    public void HearLeader() => _heardAt = Now;
+
     public void FindGone(int leader) => _rules.LeaderGone(_cluster.Names[leader], View, Now);
 
     public void HandOver(int heir)
@@ -155,7 +171,7 @@ internal sealed class ModelNode : ISimulatedNode
         {
             // The pause lasts until the election has ended.
             _writesFrom = Now + ModelCluster.Timeout;
-            _cluster.Ask(this, heir, other => other.TakeOver(term), _ => { });
+            _cluster.Ask<string>(this, heir, (other, respond) => respond(other.TakeOver(term)), _ => { });
             return;
         }
 
@@ -187,6 +203,8 @@ internal sealed class ModelNode : ISimulatedNode
                 _windows = Others.ToDictionary(other => other, _ => new AppendWindow(_term, _log.Length, 1 << 20));
                 _reads.Clear();
                 History.Elected(Number, _term);
+                _syncedIndex = 0;
+                SyncOwnEntries();
                 Replicate(_term);
                 break;
         }
@@ -207,52 +225,85 @@ internal sealed class ModelNode : ISimulatedNode
 
     private void Stand()
     {
-        if (_rules.IsCleared(View, Now) && !IsHung && !Leads)
+        if (!_rules.IsCleared(View, Now) || IsHung || Leads)
         {
-            (_term, _vote, _disk, _isCandidate, _knowsLeader) = (_term + 1, Number, DiskState.Intact, true, false);
-            History.Note($"{_cluster.Names[Number]} stands in term {_term}");
-            Ask(_rules.BeginElection(_term, View, Now));
+            return;
         }
-    }
 
-    private void Ask(Poll poll)
-    {
-        foreach (var voter in poll.Others)
-        {
-            _cluster.Ask(
-                this,
-                History.NumberOf(voter),
-                other => other.Answer(Number, poll.Request),
-                reply =>
+        var term = _term;
+        Disk.SaveVote(
+            () => _term == term ? SyncsOfAVote : 0,
+            () =>
+            {
+                if (_term == term)
                 {
-                    poll.Add(
-                        voter,
-                        reply switch
-                        {
-                            null => Ballot.Unreachable,
-                            { IsYes: true } => Ballot.Yes,
-                            _ => Ballot.No,
-                        }
+                    (_term, _vote, _disk, _isCandidate, _knowsLeader) = (
+                        term + 1,
+                        Number,
+                        DiskState.Intact,
+                        true,
+                        false
                     );
-                    Learn(poll.Request.Kind == VoteKind.PreVote ? 0 : reply?.Term ?? 0);
+                    History.Note($"{_cluster.Names[Number]} stands in term {_term}");
+                    Ask(_rules.BeginElection(_term, View, Now));
                 }
-            );
+            }
+        );
+    }
+
+    private void Ask(Poll poll) => Array.ForEach(poll.Others, voter => Ask(poll, voter));
+
+    private void Ask(Poll poll, string voter)
+    {
+        var askedAt = Now;
+        _cluster.Ask<Reply>(
+            this,
+            History.NumberOf(voter),
+            (other, respond) => other.Answer(Number, poll.Request, respond),
+            reply =>
+            {
+                var ballot = reply switch
+                {
+                    null => Ballot.Unreachable,
+                    { IsYes: true } => Ballot.Yes,
+                    _ => Ballot.No,
+                };
+                if (_rules.Record(poll, voter, ballot, Now - askedAt) is { } pause)
+                {
+                    _cluster.After(pause, this, Repeat);
+                }
+
+                SaveTerm(poll.Request.Kind == VoteKind.PreVote ? 0 : reply?.Term ?? 0);
+            }
+        );
+
+        void Repeat()
+        {
+            if (_rules.IsOpen(poll))
+            {
+                Ask(poll, voter);
+            }
         }
     }
 
-    private Reply? Answer(int candidate, VoteRequest request)
+    private void Answer(int candidate, VoteRequest request, Action<Reply?> respond)
     {
         var verdict = _rules.Respond(History.NameOf(candidate), request, View, Now);
         if (verdict != VoteVerdict.Vote)
         {
-            return new Reply(_term, verdict == VoteVerdict.Agree);
+            respond(new Reply(_term, verdict == VoteVerdict.Agree));
         }
-
-        if (IsHung)
+        else if (!IsHung)
         {
-            return null;
+            Disk.SaveVote(
+                () => request.Term > _term || (request.Term == _term && _vote is null) ? SyncsOfAVote : 0,
+                () => respond(Vote(candidate, request))
+            );
         }
+    }
 
+    private Reply Vote(int candidate, VoteRequest request)
+    {
         Learn(request.Term);
         var isYes =
             request.Term == _term
@@ -265,6 +316,24 @@ internal sealed class ModelNode : ISimulatedNode
         }
 
         return new Reply(_term, isYes);
+    }
+
+    private void SaveTerm(long term) => Disk.SaveVote(() => term > _term ? 2 : 0, () => Learn(term));
+
+    private void SyncOwnEntries()
+    {
+        var (term, last) = (_term, _log.Length);
+        Disk.SyncLog(
+            () => 1,
+            () =>
+            {
+                if (Leads && _term == term)
+                {
+                    _syncedIndex = last;
+                    CountReplies();
+                }
+            }
+        );
     }
 
     private void Learn(long term)
@@ -283,7 +352,8 @@ internal sealed class ModelNode : ISimulatedNode
             return;
         }
 
-        if (ReachedByMajority(window => window.OnHeartbeatDue() ? 1 : 0) == 0)
+        var present = _windows.Count(voter => voter.Value.OnHeartbeatDue() || Disk.Excuses(voter.Key));
+        if (present < _cluster.Names.Length / 2)
         {
             (Leads, History.HasLostQuorum) = (false, true);
             return;
@@ -299,7 +369,13 @@ internal sealed class ModelNode : ISimulatedNode
         _cluster.After(ModelCluster.Timeout / 6, this, () => Replicate(term));
         if (Applied >= _firstOwnIndex && !IsHung)
         {
-            _log = Now < _writesFrom ? _log : [.. _log, term];
+            // Like the proposer, a leader gives slow disks one entry at a time.
+            if (Now >= _writesFrom && (Disk.SyncTime == TimeSpan.Zero || Committing == 0))
+            {
+                _log = [.. _log, term];
+                SyncOwnEntries();
+            }
+
             _reads.Enqueue(new PendingRead(++_newestRead, History.BeginRead(), Applied, _cluster.Now, _log.Length));
         }
 
@@ -333,7 +409,12 @@ internal sealed class ModelNode : ISimulatedNode
 
     private void SendAll()
     {
-        if (!Leads || IsHung)
+        // A leader is silent while a commit waits for its own disk alone.
+        if (
+            !Leads
+            || IsHung
+            || (_syncedIndex < _log.Length && ReachedByMajority(window => window.Match) == _log.Length)
+        )
         {
             return;
         }
@@ -371,13 +452,14 @@ internal sealed class ModelNode : ISimulatedNode
     private void Send(int follower, AppendWindow window, Append append)
     {
         var (term, log, proven) = (_term, _log, _proven);
-        _cluster.Ask(
+        _cluster.Ask<AppendResponse>(
             this,
             follower,
-            other => other.Receive(Number, term, log, append, proven),
+            (other, respond) =>
+                other.Store(term, log, append, () => respond(other.Receive(Number, term, log, append, proven))),
             response =>
             {
-                Learn(response?.Reply.Term ?? 0);
+                SaveTerm(response?.Reply.Term ?? 0);
                 if (!Leads || _term != term)
                 {
                     return;
@@ -406,7 +488,7 @@ internal sealed class ModelNode : ISimulatedNode
 
     private void CountReplies()
     {
-        var stored = ReachedByMajority(window => window.Match);
+        var stored = Math.Min(_syncedIndex, ReachedByMajority(window => window.Match));
         if (stored > Applied && stored >= _firstOwnIndex && !IsHung)
         {
             History.LeaderCommits(_term, stored);
@@ -418,6 +500,23 @@ internal sealed class ModelNode : ISimulatedNode
             _proven = _reads.Dequeue();
             History.Read(Number, read.Began, read.Index);
         }
+    }
+
+    /// <summary>Waits for the syncs that an append needs. That time counts as contact with a current leader.</summary>
+    private void Store(long term, long[] log, Append append, Action receive)
+    {
+        bool Has(long index) => index == 0 || (index <= _log.Length && _log[index - 1] == log[index - 1]);
+        var contacts = term >= _term ? 1 : 0;
+        _appendsInProgress += contacts;
+        SaveTerm(IsHung ? 0 : term);
+        Disk.SyncLog(
+            () => term == _term && Has(append.Previous) && !Has(append.Last) ? 1 : 0,
+            () =>
+            {
+                _appendsInProgress -= contacts;
+                receive();
+            }
+        );
     }
 
     private AppendResponse? Receive(int leader, long term, long[] log, Append append, PendingRead? proven)

@@ -28,6 +28,33 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public async Task Slow_disks_elect_within_three_terms_in_99_of_100_seeds()
+    {
+        var (seeds, late) = (Seeds(300).ToArray(), new List<string>());
+        foreach (var seed in seeds)
+        {
+            var (history, terms) = await ModelCluster.RunWithSlowDisksAsync(seed);
+            AssertKept(history, seed);
+            if (terms > 3)
+            {
+                late.Add($"seed {seed}:\n{string.Join('\n', history.Lines)}");
+            }
+        }
+
+        TestContext.Current.TestOutputHelper?.WriteLine($"{late.Count} of {seeds.Length} took more than three terms");
+        Assert.True(late.Count <= seeds.Length / 100, string.Join('\n', late.Take(3)));
+    }
+
+    [Fact]
+    public async Task Early_rejection_does_not_wait_for_the_frozen_leader()
+    {
+        foreach (var seed in Seeds(20))
+        {
+            Assert.InRange(await ModelCluster.FreezeLeaderAsync(seed), default, ModelCluster.Timeout * 2);
+        }
+    }
+
+    [Fact]
     public async Task Seed_replays_the_election_rules_exactly()
     {
         foreach (var seed in Enumerable.Range(1, 20))
@@ -41,6 +68,9 @@ public sealed class SimulationTests
 
     [Fact, Long]
     public Task Real_cores_give_way_only_to_better_disks() => RunCoresAsync(Seeds(4), CoreCluster.RunDiskFaultsAsync);
+
+    [Fact, Long]
+    public Task Real_cores_elect_a_leader_on_slow_disks() => RunCoresAsync(Seeds(4), CoreCluster.RunSlowElectionAsync);
 
     [Fact, Long]
     public Task Real_cores_replace_dead_voters_one_for_one() =>
