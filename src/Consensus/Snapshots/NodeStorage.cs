@@ -284,7 +284,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
             folders.BeginRebuild("an operator asked for it");
 
             // The other nodes also replace a list of members that was lost.
-            new ConfigurationMarker(LocalDisk.Instance, data).Write(index: 0);
+            new ConfigurationMarker(LocalDisk.Instance, data).Write(index: 0, checkedTerm: 0);
         }
         else if (folders.LacksLog)
         {
