@@ -54,7 +54,7 @@ public sealed class LostResponseTests : IAsyncLifetime
         _leader.Consensus.BeforeProposal = isCommitted ? null : FreezeAsync;
         _leader.Consensus.AfterProposal = FreezeAsync;
 
-        var response = await FailOverDuringAsync(_follower.SendAsync(method, target, body, Json));
+        var response = await FailOverDuringAsync(_follower.SendAsync(method, target, body, body is null ? [] : [Json]));
 
         Assert.Equal((status, before + 1), (response.Status, _follower.Store.Applied.Revision));
         Assert.Null(response["Raft-Replayed"]);
