@@ -43,6 +43,12 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     public bool IsPromotionAssigned { get; init; }
 
     /// <summary>
+    /// Whether a client of an earlier release has added this learner, and may wait for its vote. It is not a spare
+    /// then, but its node's option still decides.
+    /// </summary>
+    internal bool IsVoteExpected { get; init; }
+
+    /// <summary>
     /// Whether it is a read replica: a learner that never votes and has no data of its own, so it may vanish at any
     /// time. This never changes while it is a member.
     /// </summary>

@@ -15,9 +15,10 @@ internal static class ExclusionMessages
         $"another process is already running as {member.Id} at {member.Peer}: to move the member, stop that process "
         + "first; to make a separate cluster from a copy, run 'raftctl recover' on the copy (docs/operate/members.md)";
 
-    public static string MemberOfCopy(string name) =>
-        $"{name} has joined a copy of this cluster: to make a separate cluster from a copy, run 'raftctl recover' on "
-        + "the copy (docs/operate/members.md)";
+    public static string Forked(string one, string other) =>
+        $"{one} and {other} disagree about the members. If this lasts, one of them follows a copy of the cluster: "
+        + "stop the copies, and let each original that has followed them join again with an empty data directory "
+        + "(docs/operate/members.md)";
 
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because nodes restarted with empty data directories or old "

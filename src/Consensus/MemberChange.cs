@@ -14,12 +14,16 @@ public abstract record MemberChange(string Id)
         /// <inheritdoc cref="ConfiguredMember.IsPromotionAssigned"/>
         public bool IsPromotionAssigned { get; init; }
 
+        /// <inheritdoc cref="ConfiguredMember.IsVoteExpected"/>
+        internal bool IsVoteExpected { get; init; }
+
         public ConfiguredMember ToLearner() =>
             new(Member, MemberRole.Learner, IsReplica ? Promotion.Never : Promotion)
             {
                 IsReplica = IsReplica,
                 Zone = Zone,
                 IsPromotionAssigned = IsPromotionAssigned,
+                IsVoteExpected = IsVoteExpected,
             };
     }
 
@@ -53,6 +57,9 @@ public abstract record MemberChange(string Id)
 
         /// <summary>The process that the leader found for a member at given addresses; null for none.</summary>
         internal IReadOnlyDictionary<Member, ProcessStamp?>? Found { get; init; }
+
+        /// <summary>Whether the member keeps running with another URL, and nothing listens at the new one.</summary>
+        internal bool IsUrlDead { get; init; }
 
         internal Member Moved(Member old) => old with { Url = Url ?? old.Url, Peer = Peer ?? old.Peer };
     }

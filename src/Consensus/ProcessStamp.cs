@@ -22,6 +22,5 @@ internal sealed record ProcessStamp(ulong Id, ulong AddressHash)
     /// <summary>Whether the process is known to advertise other addresses than these.</summary>
     public bool Contradicts(Member member) => this != Unknown && !Advertises(member);
 
-    private static ulong HashOf(Member member) =>
-        XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(Addresses.Format(member)));
+    public static ulong HashOf(Member member) => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(Addresses.Format(member)));
 }

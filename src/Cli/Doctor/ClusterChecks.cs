@@ -63,13 +63,14 @@ internal static class ClusterChecks
 
         foreach (var node in nodes.Where(node => node.View.Denied is not null))
         {
+            var isExpected = node.View.Denied!.Message.Contains("--join-token-file", StringComparison.Ordinal);
             yield return new Finding(
-                node.View.IsReplica ? Severity.Note : Severity.Warning,
+                isExpected ? Severity.Note : Severity.Warning,
                 "token",
                 node.Name,
                 $"{node.View.Url.GetLeftPart(UriPartial.Authority)} rejects the status request: {node.View.Failure}",
-                node.View.IsReplica
-                    ? "A read replica with --join-token-file accepts only tokens from 'raftctl token create'."
+                isExpected
+                    ? "To examine it too, use a token from 'raftctl token create'."
                     : "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; "
                         + "the node may not know a new token yet."
             );

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
@@ -8,6 +9,8 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal sealed class CallerMembership(ConfigurationStore configurations, IRaftLog log, CommitProgress progress)
 {
+    private volatile MembersReport? _reported;
+
     /// <summary>
     /// The index of the newest configuration that this node knows, which it sends to the peers that it calls.
     /// </summary>
@@ -16,8 +19,35 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     /// <summary>The newest configuration, committed or not.</summary>
     public ClusterConfiguration Current => configurations.Newest(log).Configuration;
 
+    public ConfigurationAt Newest => configurations.Newest(log);
+
     /// <summary>The newest configuration that is certainly committed.</summary>
     public ConfigurationAt Committed => configurations.NewestUpTo(log, progress.Committed);
+
+    /// <summary>
+    /// Like <see cref="Committed"/>, but at least the last but one, because a change follows only a committed one. The
+    /// commit index may be much older after a crash.
+    /// </summary>
+    public ConfigurationAt Settled => configurations.NewestUpTo(log, Math.Max(progress.Committed, NewestIndex - 1));
+
+    /// <param name="isIntact">Whether this node has all that it has ever stored.</param>
+    public MembersReport Report(bool isIntact)
+    {
+        // In this order, no configuration lies between the two.
+        var commit = progress.Committed;
+        var (index, _, settled) = Settled;
+        var members = settled.Members.Where(static member => !member.IsReplica);
+        return _reported = new(
+            index,
+            isIntact && log.TermAt(commit) is { } term ? new LogMark(term, commit) : default,
+            _reported is { } last && last.Index == index
+                ? last.Members
+                : [.. members.Select(static member => ProcessStamp.HashOf(member.Member))]
+        )
+        {
+            Newest = isIntact && Newest is var newest ? new LogMark(newest.Term, newest.Index) : null,
+        };
+    }
 
     /// <summary>A member as this node knows it; null for none.</summary>
     public Member? Find(string id) => configurations.Newest(log).Configuration.Find(id)?.Member;

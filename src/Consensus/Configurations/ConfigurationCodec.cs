@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The newest format. It adds <see cref="AssignedAuto"/> and <see cref="OutgoingVoter"/>.</summary>
+    /// <summary>The newest format. It adds two promotions, and <see cref="OutgoingVoter"/>.</summary>
     private const byte Format = 7;
 
     private const byte FormatWithReplicas = 6;
@@ -32,6 +32,9 @@ internal static class ConfigurationCodec
 
     /// <summary>The promotion of a learner with <see cref="ConfiguredMember.IsPromotionAssigned"/>.</summary>
     private const byte AssignedAuto = 4;
+
+    /// <summary>The promotion of a learner with <see cref="ConfiguredMember.IsVoteExpected"/>.</summary>
+    private const byte ExpectedAuto = 5;
 
     /// <summary>The role of a voter with <see cref="ConfiguredMember.IsOutgoing"/>.</summary>
     private const byte OutgoingVoter = 3;
@@ -57,7 +60,11 @@ internal static class ConfigurationCodec
         foreach (var member in configuration.Members)
         {
             writer.U8(member.IsOutgoing ? OutgoingVoter : (byte)member.Role);
-            writer.U8(member.IsPromotionAssigned ? AssignedAuto : (byte)member.Promotion);
+            writer.U8(
+                member.IsPromotionAssigned ? AssignedAuto
+                : member.IsVoteExpected ? ExpectedAuto
+                : (byte)member.Promotion
+            );
             writer.ShortText(member.Id);
             writer.ShortText(Addresses.Format(member.Member.Url));
             writer.ShortText(member.Member.Peer.ToString());
@@ -124,8 +131,9 @@ internal static class ConfigurationCodec
     private static byte FormatOf(ClusterConfiguration configuration) =>
         configuration switch
         {
-            _ when configuration.Members.Any(static member => member.IsPromotionAssigned || member.IsOutgoing) =>
-                Format,
+            _ when configuration.Members.Any(static member =>
+                    member.IsPromotionAssigned || member.IsVoteExpected || member.IsOutgoing
+                ) => Format,
             { HasReplicasOrZones: true } => FormatWithReplicas,
             { HasPriorities: true } => FormatWithPriorities,
             { Nonce: not 0 } => FormatWithNonce,
@@ -140,7 +148,8 @@ internal static class ConfigurationCodec
         var role = isOutgoing ? MemberRole.Voter : (MemberRole)roleCode;
         var code = reader.U8();
         var isAssigned = code == AssignedAuto && format == Format;
-        var promotion = isAssigned ? Promotion.Auto : (Promotion)code;
+        var isExpected = code == ExpectedAuto && format == Format;
+        var promotion = isAssigned || isExpected ? Promotion.Auto : (Promotion)code;
         var id = reader.ShortText();
         var url = reader.ShortText();
         var peer = reader.ShortText();
@@ -162,6 +171,7 @@ internal static class ConfigurationCodec
         return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion)
         {
             IsPromotionAssigned = isAssigned,
+            IsVoteExpected = isExpected,
             IsOutgoing = isOutgoing,
         };
     }

@@ -95,7 +95,7 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        if (await CheckProcessAsync(connection, hello) is { } clone)
+        if (await CheckCallerAsync(connection, hello) is { } clone)
         {
             // The admission of its original must not make this node log the clone again.
             if (ShouldLog($"{hello.From} {hello.Process.Id}", clone.Message))
@@ -103,9 +103,8 @@ internal sealed partial class PeerServer(
                 Log.Refused(logger, connection.RemoteEndPoint?.ToString(), clone.Message);
             }
 
-            await served.RespondAsync(
-                new(Frame.Text(clone.IsFinal ? FrameKind.Duplicate : FrameKind.Refusal, clone.Message))
-            );
+            var exclusion = clone.IsFinal ? ExclusionOf(hello, removedBy: 0, clone.Message) : null;
+            await served.RespondAsync(new(exclusion ?? Frame.Text(FrameKind.Refusal, clone.Message)));
             return;
         }
 
@@ -186,8 +185,13 @@ internal sealed partial class PeerServer(
         if (callers.Of(hello.From, hello.Configuration) is CallerStanding.Removed removed)
         {
             var message = ExclusionMessages.RemovalOf(hello.From, removed.By);
-            Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
-            await served.RespondAsync(new(Frame.Removed(removed.By.Index, message)));
+            if (ShouldLog(hello.From, message))
+            {
+                Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
+            }
+
+            var exclusion = ExclusionOf(hello, removed.By.Index, message);
+            await served.RespondAsync(new(exclusion ?? Frame.Removed(removed.By.Index, message)));
             return null;
         }
 
@@ -233,14 +237,31 @@ internal sealed partial class PeerServer(
         )
         {
             Process = identity.Process(),
+            Members = identity.Members(),
         };
+
+    private byte[]? ExclusionOf(in Frame.HelloBody hello, long removedBy, string message) =>
+        hello.Members is not null && identity.Members() is { } own ? Frame.Excluded(own, removedBy, message) : null;
+
+    private ValueTask<CloneRejection?> CheckCallerAsync(ConnectionContext connection, in Frame.HelloBody hello)
+    {
+        // An earlier release reports only the index of its configuration.
+        var isCommitted = hello.LogReport.Committed.Index >= hello.Configuration;
+        return clones.AdmitAsync(
+            hello.From,
+            hello.Process,
+            hello.Members ?? new(isCommitted ? hello.Configuration : 0, Committed: default, Members: []),
+            hello.Configuration,
+            isHandshakeOnly: hello.Channel == PeerChannel.Timing,
+            connection.ConnectionClosed
+        );
+    }
 
     private ValueTask<CloneRejection?> CheckProcessAsync(ConnectionContext connection, in Frame.HelloBody hello) =>
         clones.CheckAsync(
             hello.From,
             hello.Process,
             hello.Configuration,
-            isCommitted: hello.LogReport.Committed.Index >= hello.Configuration,
             isHandshakeOnly: hello.Channel == PeerChannel.Timing,
             connection.ConnectionClosed
         );

@@ -206,8 +206,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
-        Clones = new CloneGate(peers, Callers, ReadIndex, progress);
-        Claim = new NameClaim(options, Callers, RollbackDetector, linkTo, stop, time, logger);
+        Forks = new ForkDetector(options, Callers, ReportMembers, linkTo, time);
+        Clones = new CloneGate(self, peers, Callers, Forks);
+        Claim = new NameClaim(options, Callers, Forks, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)
         {
@@ -336,6 +337,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Tells whether a node that connects is a member, a removed one or a stranger.</summary>
     public CallerMembership Callers { get; }
 
+    public ForkDetector Forks { get; }
+
     public CloneGate Clones { get; }
 
     public NameClaim Claim { get; }
@@ -415,6 +418,13 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         _notices.Dispose();
     }
+
+    private MembersReport ReportMembers() =>
+        Callers.Report(isIntact: Rebuild.IsComplete) with
+        {
+            Leads = Raft.LeadsWithCommit,
+            HasLeader = Raft.LeadsWithCommit || Contact.SinceLastContact < _options.ElectionTimeout,
+        };
 
     // The proposer is paused while this node hands over its leadership.
     private ValueTask<MembershipResponse> ChangeUnlessPausedAsync(

@@ -1,14 +1,14 @@
-using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Raft;
-using RaftCluster.Node.Consensus.Reads;
+using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>The rejection of a second process with a member's name.</summary>
 /// <param name="IsFinal">Whether it must exit. It need not if it may know of a move that this node has missed.</param>
-internal sealed record CloneRejection(string Message, bool IsFinal);
+/// <param name="IsDuplicate">Whether the first process has responded.</param>
+internal sealed record CloneRejection(string Message, bool IsFinal, bool IsDuplicate = false);
 
 /// <summary>
 /// Rejects a caller while a different process responds under its name at the member's configured address. It never
@@ -17,34 +17,42 @@ internal sealed record CloneRejection(string Message, bool IsFinal);
 /// <remarks>
 /// Only a doubtful caller costs a probe. A restarted member is not doubtful: it advertises the configured addresses,
 /// and the connections to its predecessor are closed.
-/// <para>
-/// Copies that have run in isolation have terms and configurations of their own, which may look newer. So a node that
-/// is current with its leader believes only its own configuration.
-/// </para>
 /// </remarks>
-internal sealed class CloneGate(
-    PeerTable peers,
-    CallerMembership callers,
-    ClusterReadIndex readIndex,
-    CommitProgress progress
-)
+internal sealed class CloneGate(string self, PeerTable peers, CallerMembership callers, ForkDetector forks)
 {
     // The caller that a probe has cleared. That holds until the link reaches another process.
     private readonly ConditionalWeakTable<PeerMember, ProcessStamp> _cleared = [];
 
-    // Callers of unknown names that are served because this node was not current.
-    private readonly ConcurrentDictionary<string, ProcessStamp> _newcomers = [];
-
-    /// <summary>Checks a caller. This precedes each request, because its original may return at any time.</summary>
+    /// <summary>Checks a new connection: the caller's configuration, and then its process.</summary>
     /// <param name="knownIndex">The index of the newest configuration that the caller knows.</param>
-    /// <param name="isCommitted">Whether the caller knows that configuration to be committed.</param>
     /// <param name="isHandshakeOnly">Whether it sends no requests, as when a moved node introduces itself.</param>
+    /// <returns>Null if the caller is served.</returns>
+    public async ValueTask<CloneRejection?> AdmitAsync(
+        string name,
+        ProcessStamp caller,
+        MembersReport claim,
+        long knownIndex,
+        bool isHandshakeOnly,
+        CancellationToken token
+    )
+    {
+        // Both may wait for the same unresponsive address, and a handshake has no time for that twice.
+        var checking = CheckAsync(name, caller, knownIndex, isHandshakeOnly, token).AsTask();
+        var verdict = await forks.JudgeAsync(claim, isStranger: peers.Find(name) is null);
+        return (verdict, await checking) switch
+        {
+            (ForkVerdict.Proven, { IsDuplicate: true } clone) => clone with { IsFinal = true },
+            (not ForkVerdict.None, _) => new(ExclusionMessages.Forked(self, name), IsFinal: false),
+            (_, var rejection) => rejection,
+        };
+    }
+
+    /// <summary>Checks a caller's process. This precedes each request, because its original may return.</summary>
     /// <returns>Null if the caller is served.</returns>
     public ValueTask<CloneRejection?> CheckAsync(
         string name,
         ProcessStamp caller,
         long knownIndex,
-        bool isCommitted,
         bool isHandshakeOnly,
         CancellationToken token
     )
@@ -55,14 +63,7 @@ internal sealed class CloneGate(
             return default;
         }
 #endif
-        if (peers.Find(name) is not { } peer)
-        {
-            return knownIndex > callers.NewestIndex && _newcomers.GetValueOrDefault(name) != caller
-                ? new(CheckNewcomerAsync(name, caller, knownIndex, isCommitted).WaitAsync(token))
-                : default;
-        }
-
-        if (peer.Link is not { } link || link.Process == caller)
+        if (peers.Find(name) is not { Link: { } link } peer || link.Process == caller)
         {
             return default;
         }
@@ -85,8 +86,12 @@ internal sealed class CloneGate(
         if (original is not null && original != caller)
         {
             _cleared.Remove(peer);
-            var knowsAllMoves = callers.Committed.Index >= knownIndex || await IsCurrentAsync();
-            return new CloneRejection(ExclusionMessages.Duplicate(peer.Member), knowsAllMoves && IsSettled(peer));
+            var knowsAllMoves = callers.Committed.Index >= knownIndex;
+            return new CloneRejection(
+                ExclusionMessages.Duplicate(peer.Member),
+                knowsAllMoves && IsSettled(peer),
+                IsDuplicate: true
+            );
         }
 
         if (isHandshakeOnly)
@@ -96,11 +101,7 @@ internal sealed class CloneGate(
 
         // Only an election needs a member whose move is not committed. The leader learns of the move over HTTP.
         var isElsewhere = original is null && caller.Contradicts(peer.Member);
-        if (
-            isElsewhere
-            && ((await IsCurrentAsync() && IsSettled(peer)) || await DoesKnownVoterLeadAsync())
-            && peer.Link.Process != caller
-        )
+        if (isElsewhere && await forks.FindsLeaderWithAsync(peer.Member) && peer.Link.Process != caller)
         {
             return new CloneRejection($"{peer.Member.Id} has not been moved from {peer.Member.Peer}", IsFinal: false);
         }
@@ -109,45 +110,6 @@ internal sealed class CloneGate(
         return null;
     }
 
-    private async Task<CloneRejection?> CheckNewcomerAsync(
-        string name,
-        ProcessStamp caller,
-        long knownIndex,
-        bool isCommitted
-    )
-    {
-        if (!await IsCurrentAsync())
-        {
-            if (await DoesKnownVoterLeadAsync())
-            {
-                return new CloneRejection($"{name} is not known as a member yet", IsFinal: false);
-            }
-
-            _newcomers[name] = caller;
-            return null;
-        }
-
-        _newcomers.Clear();
-        return knownIndex > callers.NewestIndex
-            ? new CloneRejection(ExclusionMessages.MemberOfCopy(name), IsFinal: isCommitted)
-            : null;
-    }
-
-    // A voter that has just started must wait for such a leader, or whoever calls first would lead it.
-    private async Task<bool> DoesKnownVoterLeadAsync() =>
-        peers.LocalVotes && await readIndex.FindsLeaderAmongAsync(peers.Others.Select(voter => voter.Link!));
-
     private bool IsSettled(PeerMember peer) =>
         callers.NewestIndex == callers.Committed.Index && !peer.IsClosed && callers.Find(peer.Member.Id) == peer.Member;
-
-    private Task<bool> IsCurrentAsync()
-    {
-#if CHAOS
-        if (StateMachine.Mutant.Is(StateMachine.MemberMutants.BelieveIsolatedClone))
-        {
-            return Task.FromResult(false);
-        }
-#endif
-        return readIndex.TryCatchUpAsync(progress.Applied);
-    }
 }

@@ -7,8 +7,22 @@ internal sealed partial class MembershipChanges
     {
         var members = MembershipRules.ProbesFor(View, move);
         var found = await Task.WhenAll(members.Select(member => claim.LocateAsync(member, cancellation)));
-        return move with { Found = members.Zip(found).ToDictionary() };
+        return move with
+        {
+            Found = members.Zip(found).ToDictionary(),
+            IsUrlDead =
+                members is [var old, var moved, ..]
+                && moved.Url != old.Url
+                && found[1]?.Contradicts(moved) == true
+                && !await _replicas.IsListening(new PeerAddress(moved.Url.IdnHost, moved.Url.Port)),
+        };
     }
+
+    private static string? UrlWarning(MemberChange change) =>
+        change is MemberChange.Alter { IsUrlDead: true, Url: { } url }
+            ? $"{change.Id} is running, but nothing listens at {Addresses.Format(url)}: restart it with that URL, "
+                + "or move it back"
+            : null;
 
     /// <summary>
     /// Decides on a change. A rejection due to a member's state is retried briefly if the next heartbeat may change

@@ -139,13 +139,15 @@ internal sealed partial class MembershipChanges(
                 Log.Raised(logger, next.StateVersion);
             }
 
-            if (verdict.Warning is not { } warning || response is not MembershipResponse.Done { Changed: true } done)
+            if (
+                (verdict.Warning ?? UrlWarning(change)) is not { } warning
+                || response is not MembershipResponse.Done { Changed: true } done
+            )
             {
                 return response;
             }
 
-            // A dead member was removed, so rows that only it had may be lost. Warn the operator.
-            Log.RemovedAsDead(logger, warning);
+            Log.Warned(logger, warning);
             return done with { Warning = warning };
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -416,7 +418,7 @@ internal sealed partial class MembershipChanges(
         public static partial void HandsOver(ILogger logger, string member);
 
         [LoggerMessage(1304, LogLevel.Warning, "{Warning}")]
-        public static partial void RemovedAsDead(ILogger logger, string warning);
+        public static partial void Warned(ILogger logger, string warning);
 
         [LoggerMessage(
             1319,

@@ -10,6 +10,7 @@ internal sealed partial class MembershipRules
 {
     private MembershipDecision DecideAddition(MembershipView view, ConfiguredMember joining)
     {
+        joining = joining with { IsVoteExpected = joining.IsVoteExpected && ReplacesVoters(view) };
         if (DecideTakeover(view, joining) is { } takeover)
         {
             return takeover;
@@ -87,6 +88,7 @@ internal sealed partial class MembershipRules
         {
             Promotion = source.Promotion,
             IsPromotionAssigned = source.IsPromotionAssigned,
+            IsVoteExpected = member.IsVoteExpected || source.IsVoteExpected,
         };
 
     /// <summary>
@@ -96,10 +98,14 @@ internal sealed partial class MembershipRules
     private static ConfiguredMember WithStorablePromotion(MembershipView view, ConfiguredMember member) =>
         member is { IsVoter: false, Promotion: Promotion.Auto }
         && view.Current.StateVersion >= EntryFormats.OfAssignedPromotions
-            ? member
+            ? member with
+            {
+                IsVoteExpected = member.IsVoteExpected && !member.IsPromotionAssigned,
+            }
             : member with
             {
                 IsPromotionAssigned = false,
+                IsVoteExpected = false,
             };
 
     /// <summary>

@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>Decides on a change of a member's addresses, by which processes respond at the old and the new ones.</content>
@@ -52,6 +54,15 @@ internal sealed partial class MembershipRules
             return taken;
         }
 
+        if (old.Id == view.Leader && atNew is not null && UnusableAddress(view, old.Member, move) is { } unusable)
+        {
+            return Reject(
+                MembershipRejection.WouldLoseQuorum,
+                $"the other members could not reach the leader {old.Id} at {unusable}. Check the address, restart "
+                    + "the node with it, or use --force"
+            );
+        }
+
         var losesVoter = moved.IsVoter && moved.Member.Peer != old.Member.Peer && atNew is null;
 #if CHAOS
         losesVoter &= !StateMachine.Mutant.Is(StateMachine.MemberMutants.MoveWithoutQuorum);
@@ -76,6 +87,27 @@ internal sealed partial class MembershipRules
         return losesVoter && old.Id == view.Leader
             ? new MembershipDecision.HandOverFirst()
             : DecideRole(view, old, moved, next);
+    }
+
+    /// <summary>The leader also reaches itself at a loopback address, which no other machine can use.</summary>
+    private static string? UnusableAddress(MembershipView view, Member leader, MemberChange.Alter move)
+    {
+        if (move.IsForced || move.IsAnnouncement || view.Current.Members.Length == 1)
+        {
+            return null;
+        }
+
+        var moved = move.Moved(leader);
+        var isRemote = view.Current.Members.Any(other => other.Id != leader.Id && !IsLoopback(other.Member.Peer));
+        if (move.IsUrlDead || (isRemote && moved.Url.IsLoopback && !leader.Url.IsLoopback))
+        {
+            return Addresses.Format(moved.Url);
+        }
+
+        return isRemote && IsLoopback(moved.Peer) && !IsLoopback(leader.Peer) ? moved.Peer.ToString() : null;
+
+        static bool IsLoopback(PeerAddress peer) =>
+            peer.Ip is { } ip ? IPAddress.IsLoopback(ip) : peer.Host == "localhost";
     }
 
     /// <summary>

@@ -34,7 +34,8 @@ internal sealed partial class MembershipRules
             return false;
         }
 #endif
-        return member is { IsVoter: false, Promotion: Promotion.Auto, IsPromotionAssigned: false }
+        return member
+                is { IsVoter: false, Promotion: Promotion.Auto, IsPromotionAssigned: false, IsVoteExpected: false }
             && ReplacesVoters(view)
             && view.Current.Voters.Count() >= MinVoters;
     }

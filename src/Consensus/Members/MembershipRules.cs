@@ -325,6 +325,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         {
             AssignedPriority = alter.Priority ?? old.AssignedPriority,
             IsPromotionAssigned = alter.Promotion is not null || old.IsPromotionAssigned,
+            IsVoteExpected = old.IsVoteExpected,
             IsReplica = old.IsReplica,
             IsOutgoing = old.IsOutgoing,
             Zone = alter.Zone is "" ? null : alter.Zone ?? old.Zone,

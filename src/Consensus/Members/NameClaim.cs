@@ -13,6 +13,7 @@ namespace RaftCluster.Node.Consensus.Members;
 internal sealed partial class NameClaim(
     ConsensusOptions options,
     CallerMembership members,
+    ForkDetector forks,
     RollbackDetector rollbacks,
     Func<Member, IPeerLink> linkTo,
     Action<int, string> stop,
@@ -20,6 +21,7 @@ internal sealed partial class NameClaim(
     ILogger logger
 ) : Background("search for a duplicate")
 {
+    private readonly Member? _listedAtStart = members.Find(options.Self.Id);
     private volatile bool _isDuplicate;
 
     public ProcessStamp Process { get; } = ProcessStamp.Draw(options.Self);
@@ -71,10 +73,15 @@ internal sealed partial class NameClaim(
     }
 
     /// <summary>Called when another node has found a different process at this member's address.</summary>
-    public void OnDuplicateReported(string message)
+    public async ValueTask OnDuplicateReportedAsync(MembersReport sender, string message)
     {
+        // After a fork, each side takes the other for the clone. The clone is the one that has left the address.
+        var isClone =
+            (_listedAtStart is { } former && former != options.Self && sender.Lists(former))
+            || (sender.Index >= members.Settled.Index && await forks.JudgeAsync(sender) == ForkVerdict.None);
+
         // A read replica whose name was taken joins again, and so waits until the name is free.
-        if (Listed is not { IsReplica: true })
+        if (isClone && Listed is not { IsReplica: true })
         {
             Exit(message);
         }

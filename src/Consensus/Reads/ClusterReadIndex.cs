@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus.Raft;
-using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Reads;
 
@@ -39,15 +38,6 @@ internal sealed class ClusterReadIndex(
         {
             return false;
         }
-    }
-
-    /// <summary>Whether one of these nodes promptly confirms that it leads.</summary>
-    public async Task<bool> FindsLeaderAmongAsync(IEnumerable<IPeerLink> links)
-    {
-        using var limit = new TimeLimit(options.ElectionTimeout, time, CancellationToken.None);
-        var replies = links.Select(link => FollowerReadIndex.GetAsync(link, limit.Token)).ToList();
-        await ((Task)Task.WhenAll(replies)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return replies.Exists(static reply => reply is { IsCompletedSuccessfully: true, Result: not null });
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
@@ -9,7 +10,7 @@ internal static partial class Frame
     private const uint Magic = 0x31504352; // "RCP1"
 
     // Enough for the two names, of at most 255 bytes each, and all numbers.
-    private const int MaxHelloLength = 1024;
+    private const int MaxHelloLength = 2048;
 
     /// <summary>The first frame of a connection: who calls, and which node it wants to reach.</summary>
     /// <param name="Clock">The caller's wall clock, in milliseconds since 1970.</param>
@@ -35,6 +36,8 @@ internal static partial class Frame
     )
     {
         public ProcessStamp Process { get; init; } = ProcessStamp.Unknown;
+
+        public MembersReport? Members { get; init; }
     }
 
     /// <summary>The called node's response to a hello.</summary>
@@ -56,6 +59,8 @@ internal static partial class Frame
     )
     {
         public ProcessStamp Process { get; init; } = ProcessStamp.Unknown;
+
+        public MembersReport? Members { get; init; }
     }
 
     public static byte[] Hello(in HelloBody hello)
@@ -75,7 +80,7 @@ internal static partial class Frame
         body.I64(hello.HistorySpan.FirstWriteTime);
         body.I64(hello.HistorySpan.LastWriteTime);
         body.I64(hello.HistorySpan.EntriesBeforeFirstWrite);
-        foreach (var number in TrailerOf(hello.HistorySpan, hello.LogReport, hello.Process))
+        foreach (var number in TrailerOf(hello.HistorySpan, hello.LogReport, hello.Process, hello.Members))
         {
             body.I64(number);
         }
@@ -123,6 +128,7 @@ internal static partial class Frame
             HistorySpan = hello.HistorySpan with { HistoryId = historyId },
             LogReport = report,
             Process = ReadProcess(ref reader),
+            Members = ReadMembers(ref reader),
         };
     }
 
@@ -137,7 +143,7 @@ internal static partial class Frame
                 welcome.HistorySpan.LastWriteTime,
                 welcome.HistorySpan.EntriesBeforeFirstWrite,
                 welcome.Time,
-                .. TrailerOf(welcome.HistorySpan, welcome.LogReport, welcome.Process),
+                .. TrailerOf(welcome.HistorySpan, welcome.LogReport, welcome.Process, welcome.Members),
             ]
         );
 
@@ -158,7 +164,33 @@ internal static partial class Frame
             HistorySpan = welcome.HistorySpan with { HistoryId = historyId },
             LogReport = report,
             Process = ReadProcess(ref reader),
+            Members = ReadMembers(ref reader),
         };
+    }
+
+    /// <summary>Tells a caller to exit. Only one that has reported its own members can read this.</summary>
+    /// <param name="removedBy">The index of the configuration that removed it; 0 if it is a duplicate.</param>
+    public static byte[] Excluded(MembersReport sender, long removedBy, string message) =>
+        Of(
+            FrameKind.Excluded,
+            [
+                .. Numbers(FrameKind.Excluded, [.. sender.ToNumbers(), removedBy]).AsSpan(HeadLength),
+                .. Encoding.UTF8.GetBytes(message),
+            ]
+        );
+
+    /// <summary>Reads any rejection of a hello. The parts that its kind lacks are null and 0.</summary>
+    public static (MembersReport? Sender, long RemovedBy, string Message) ReadRejection(
+        FrameKind kind,
+        ReadOnlySpan<byte> body
+    )
+    {
+        var reader = SpanReader.OfUntrusted(body);
+        var sender = kind == FrameKind.Excluded ? MembersReport.Read(ref reader) : null;
+        var (removedBy, message) = kind is FrameKind.Excluded or FrameKind.Removed
+            ? ReadRemoved(reader.Rest())
+            : (0, Encoding.UTF8.GetString(body));
+        return (sender, removedBy, message);
     }
 
     /// <summary>
@@ -169,9 +201,9 @@ internal static partial class Frame
 
     /// <summary>
     /// The optional end of both frames: the history's id and the log report (since 0.4.0), and the process stamp
-    /// (since 0.7.0). Unknown parts are omitted from the end.
+    /// and the members (since 0.7.0). Unknown parts are omitted from the end.
     /// </summary>
-    private static long[] TrailerOf(HistorySpan span, LogReport report, ProcessStamp process)
+    private static long[] TrailerOf(HistorySpan span, LogReport report, ProcessStamp process, MembersReport? members)
     {
         long[] history =
         [
@@ -183,7 +215,13 @@ internal static partial class Frame
         ];
         if (process != ProcessStamp.Unknown)
         {
-            return [.. history, unchecked((long)process.Id), unchecked((long)process.AddressHash)];
+            return
+            [
+                .. history,
+                unchecked((long)process.Id),
+                unchecked((long)process.AddressHash),
+                .. members?.ToNumbers() ?? [],
+            ];
         }
 
         return span.HistoryId == 0 && report == default ? [] : history;
@@ -191,6 +229,9 @@ internal static partial class Frame
 
     private static ProcessStamp ReadProcess(ref SpanReader reader) =>
         reader.Remaining >= 2 * sizeof(long) ? new ProcessStamp(reader.U64(), reader.U64()) : ProcessStamp.Unknown;
+
+    private static MembersReport? ReadMembers(ref SpanReader reader) =>
+        reader.Remaining >= 7 * sizeof(long) ? MembersReport.Read(ref reader) : null;
 
     private static (ulong HistoryId, LogReport LogReport) ReadTrailer(ref SpanReader reader)
     {

@@ -36,8 +36,8 @@ internal enum FrameKind : byte
     // Sent ahead of the response while a long request is still arriving, so that the caller does not time out.
     Receiving = 18,
 
-    // Another process responds under the caller's name.
-    Duplicate = 19,
+    // Another process responds under the caller's name, or the caller was removed. It has the sender's members.
+    Excluded = 19,
 
     // The caller is no longer a member.
     Removed = 20,

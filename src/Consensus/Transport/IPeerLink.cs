@@ -40,6 +40,9 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// </summary>
     Task<ProcessStamp?> IdentifyAsync() => Task.FromResult<ProcessStamp?>(null);
 
+    /// <summary>Like <see cref="IdentifyAsync"/>, but returns the members that the process reports.</summary>
+    Task<MembersReport?> GetMembersAsync() => Task.FromResult<MembersReport?>(null);
+
     /// <summary>Performs one handshake, in which the other node may reject this process as a duplicate.</summary>
     /// <returns>How far it has seen this member's log reach; the default if the handshake fails.</returns>
     Task<LogMark> IntroduceAsync() => Task.FromResult<LogMark>(default);

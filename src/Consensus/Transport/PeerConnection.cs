@@ -55,6 +55,10 @@ internal sealed partial class PeerConnection(
     // The timestamp at which the last attempt to connect failed; 0 if it did not.
     private long _failedAt;
 
+    // The members that the connection's hello has reported, and the timestamp of the last call.
+    private MembersReport? _reported;
+    private long _calledAt;
+
     // The rejection that was logged last, so that retries don't log it again.
     private string? _lastRejection;
 
@@ -98,7 +102,7 @@ internal sealed partial class PeerConnection(
             }
 
             sent = true;
-            var startedAt = Stopwatch.GetTimestamp();
+            var startedAt = _calledAt = Stopwatch.GetTimestamp();
             var reply = await pipeline.CallAsync(frame, expected, read, limit, token);
             _roundTrip.Add(startedAt, Stopwatch.GetTimestamp());
             return reply;
@@ -155,17 +159,17 @@ internal sealed partial class PeerConnection(
         }
     }
 
-    /// <inheritdoc cref="IPeerLink.IntroduceAsync"/>
-    public async Task<LogMark> IntroduceAsync()
+    /// <summary>Performs only a handshake, on a new connection; null if it fails.</summary>
+    public async Task<Frame.WelcomeBody?> GreetAsync(PeerChannel purpose)
     {
         try
         {
-            using var pipeline = await ConnectAsync(PeerChannel.Timing, connectLimit.Value);
-            return pipeline.Welcome.LogReport.Seen;
+            using var pipeline = await ConnectAsync(purpose, connectLimit.Value);
+            return pipeline.Welcome;
         }
         catch (Exception lost) when (IsTimeoutOrBrokenConnection(lost))
         {
-            return default;
+            return null;
         }
     }
 
@@ -299,23 +303,30 @@ internal sealed partial class PeerConnection(
             }
 
             var pipeline = new CallPipeline(connecting, clocks.Local);
-            var sentAt = clocks.Timestamp;
+            var (hello, sentAt) = (CreateHello(purpose), clocks.Timestamp);
             pipeline.Welcome = await pipeline.CallAsync(
-                Frame.Hello(CreateHello(purpose)),
+                Frame.Hello(hello),
                 FrameKind.Welcome,
                 static body => Frame.ReadWelcome(body.Span),
                 Timeout.InfiniteTimeSpan,
                 token
             );
+            var took = Stopwatch.GetElapsedTime(startedAt);
+            if (purpose == channel && await identity.IsFork(pipeline.Welcome.Members))
+            {
+                throw Reject("is rejected", ExclusionMessages.Forked(identity.NodeId, to.Id));
+            }
+
             host.RecordSuccess(remote);
             host.Process = pipeline.Welcome.Process;
             // A probe may reach a clone, or run before this node has started.
             if (purpose == channel)
             {
+                _reported = hello.Members;
                 AcceptWelcome(pipeline.Welcome, sentAt);
             }
 
-            connectLimit.RecordHandshake(Stopwatch.GetElapsedTime(startedAt));
+            connectLimit.RecordHandshake(took);
             return pipeline;
         }
         catch (Exception failure)
@@ -329,7 +340,7 @@ internal sealed partial class PeerConnection(
             host.RecordFailure(remote);
             if (failure is UnexpectedFrameException rejection)
             {
-                throw ReportRejection(rejection);
+                throw await ReportRejectionAsync(rejection);
             }
 
             throw;
@@ -353,6 +364,7 @@ internal sealed partial class PeerConnection(
         )
         {
             Process = identity.Process(),
+            Members = identity.Members(),
         };
 
     /// <summary>
@@ -368,11 +380,12 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>Logs a rejected hello, reports a removal of this node, and returns the exception to throw.</summary>
-    private PeerUnavailableException ReportRejection(UnexpectedFrameException frame)
+    private async Task<PeerUnavailableException> ReportRejectionAsync(UnexpectedFrameException frame)
     {
         // If this node was removed, removedBy is the index of the configuration that did it; otherwise 0.
-        var (removedBy, rejection) =
-            frame.Kind == FrameKind.Removed ? Frame.ReadRemoved(frame.Body) : (0, frame.Message);
+        var (sender, removedBy, said) = Frame.ReadRejection(frame.Kind, frame.Body);
+        var isFork = await identity.IsFork(sender);
+        var rejection = isFork ? ExclusionMessages.Forked(identity.NodeId, to.Id) : said;
 
         // Log each reason once, unless it is transient: the other node is starting or stopping.
         if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
@@ -381,13 +394,13 @@ internal sealed partial class PeerConnection(
             _lastRejection = rejection;
         }
 
-        if (removedBy > 0)
+        if (removedBy > 0 && !isFork)
         {
             identity.Removed(removedBy, rejection);
         }
-        else if (frame.Kind == FrameKind.Duplicate)
+        else if (removedBy == 0 && sender is not null)
         {
-            identity.OnDuplicate?.Invoke(rejection);
+            await identity.OnDuplicate(sender, said);
         }
 
         return new PeerUnavailableException($"{to.Id} at {to.Peer} rejected this node: {rejection}");
@@ -409,6 +422,7 @@ internal sealed partial class PeerConnection(
                 pipeline.IsClosed
                 || pipeline.Welcome.Process != host.Process
                 || pipeline.Welcome.HistorySpan.Contradicts(identity.HistorySpan())
+                || IsHelloOutdated()
             )
         )
         {
@@ -420,6 +434,14 @@ internal sealed partial class PeerConnection(
         return null;
     }
 
+    // An idle connection survives a partition, in which this node may have followed a copy of the cluster.
+    private bool IsHelloOutdated() =>
+        channel is PeerChannel.Votes or PeerChannel.Entries or PeerChannel.Heartbeats
+        && Stopwatch.GetElapsedTime(_calledAt) > connectLimit.Value
+        && _reported is { } reported
+        && identity.Configuration() != reported.Index
+        && identity.Members()?.Displaces(reported) == true;
+
     /// <summary>
     /// Keeps a leader from sending entries or snapshots to a node whose committed writes it lacks. Such a leader is
     /// deposed, or leads another history. Indexes and terms repeat across histories, so the other node could not detect
@@ -428,19 +450,21 @@ internal sealed partial class PeerConnection(
     private void ThrowIfWouldOverwrite(HistorySpan other)
     {
         var isFromLeader = channel is PeerChannel.Entries or PeerChannel.Heartbeats or PeerChannel.Snapshots;
-        if (!isFromLeader || !identity.LacksWritesOf(other))
+        if (isFromLeader && identity.LacksWritesOf(other))
         {
-            return;
+            throw Reject("gets no entries from this node", ExclusionMessages.LeaderLacksWrites(identity.NodeId, to.Id));
         }
+    }
 
-        var reason = ExclusionMessages.LeaderLacksWrites(identity.NodeId, to.Id);
+    private PeerUnavailableException Reject(string result, string reason)
+    {
         if (reason != _lastRejection)
         {
-            Log.Refused(logger, to.Id, to.Peer.ToString(), "gets no entries from this node", reason);
+            Log.Refused(logger, to.Id, to.Peer.ToString(), result, reason);
             _lastRejection = reason;
         }
 
-        throw new PeerUnavailableException(reason);
+        return new PeerUnavailableException(reason);
     }
 
     private void Close() => Interlocked.Exchange(ref _pipeline, null)?.Dispose();

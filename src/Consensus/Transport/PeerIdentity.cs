@@ -18,7 +18,12 @@ internal readonly record struct PeerIdentity(
     public Func<ProcessStamp> Process { get; init; } = static () => ProcessStamp.Unknown;
 
     /// <summary>Called with the message when another node reports that a different process has this name.</summary>
-    public Action<string>? OnDuplicate { get; init; }
+    public Func<MembersReport, string, ValueTask> OnDuplicate { get; init; } = static (_, _) => default;
+
+    public Func<MembersReport?> Members { get; init; } = static () => null;
+
+    /// <summary>Whether a node with that report seems to belong to a copy of this cluster.</summary>
+    public Func<MembersReport?, ValueTask<bool>> IsFork { get; init; } = static _ => default;
 
     /// <summary>
     /// Returns this node's history span: the times of its history's first and last write. They distinguish two

@@ -103,7 +103,10 @@ internal sealed class PeerLink : IPeerLink
 
     public Task<ProcessStamp?> IdentifyAsync() => _queries.IdentifyAsync();
 
-    public Task<LogMark> IntroduceAsync() => _queries.IntroduceAsync();
+    public async Task<MembersReport?> GetMembersAsync() => (await _queries.GreetAsync(PeerChannel.Identity))?.Members;
+
+    public async Task<LogMark> IntroduceAsync() =>
+        (await _queries.GreetAsync(PeerChannel.Timing))?.LogReport.Seen ?? default;
 
     public TimeSpan RoundTripOf(PeerChannel channel) =>
         channel switch

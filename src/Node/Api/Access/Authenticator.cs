@@ -38,6 +38,10 @@ internal sealed class Authenticator(
 
     private const string UnknownToken = "the token is not known: it was revoked, or never made";
 
+    // raftctl doctor looks for the option's name.
+    private const string UnknownAtReplica =
+        UnknownToken + ". A read replica with --join-token-file does not accept the administrators' token";
+
     /// <summary>
     /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost
     /// rights.
@@ -179,7 +183,8 @@ internal sealed class Authenticator(
             : (null, Unknown(token));
     }
 
-    private Problem Unknown(string token) => Unauthenticated(Users.ExplainUnknown(token, UnknownToken));
+    private Problem Unknown(string token) =>
+        Unauthenticated(Users.ExplainUnknown(token, admins.IsJoinToken ? UnknownAtReplica : UnknownToken));
 
     public bool HasExpired(TokenRow row) => HasExpired(row, TimeSpan.Zero);
 

@@ -88,7 +88,7 @@ function syncs(add, { id, report }) {
 
 /** A follower's round trips are old, and those of a sick node say nothing of the network. */
 function roundTrips(add, { id, report }, { nodes, leader }) {
-  const isSound = name => nodes.some(node => node.id === name && node.works && !node.view.diskProblem);
+  const isSound = name => nodes.some(node => node.id === name && node.works && !node.view?.diskProblem);
   const peers = isSound(id) && (leader?.id ?? id) === id ? report.peers.filter(peer => isSound(peer.id)) : [];
   for (const peer of peers.filter(each => each.roundTrip?.p99Ms > report.electionTimeoutMs / 3)) {
     add(

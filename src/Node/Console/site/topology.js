@@ -127,7 +127,7 @@ function makeLink() {
 function showLink(child, { node, from, to }, isBusy, narrow) {
   const [line, label] = child.children;
   const { link } = node;
-  const isSilent = !node.view || link?.lastContactMs === null || link?.lastContactMs > SILENT_MS;
+  const isSilent = node.state === 'unreachable' || link?.lastContactMs === null || link?.lastContactMs > SILENT_MS;
   Object.entries({ x1: from.x, y1: from.y, x2: to.x, y2: to.y }).forEach(([name, value]) =>
     set(line, name, value.toFixed(1)),
   );
@@ -201,11 +201,12 @@ function showNode(link, node, { card, at }) {
   setText(name, short(node.id, fits - 3));
   setText(role, short(`${wordsOf(node)}${node.isSelf ? ', here' : ''}`, fits));
   const { view } = node;
-  setText(first, short(view ? `term ${number(view.term)}` : 'does not respond', fits));
+  const missing = node.state === 'unreachable' ? 'does not respond' : 'no access to status';
+  setText(first, short(view ? `term ${number(view.term)}` : missing, fits));
   setText(second, short(view ? `applied ${number(view.appliedIndex)}` : '', fits));
   const said = view
     ? `${node.id}: ${wordsOf(node)}, term ${number(view.term)}, ` +
       `applied entry ${number(view.appliedIndex)}, responded in ${duration(node.tookMs)}`
-    : `${node.id}: unreachable, ${node.failure}`;
+    : `${node.id}: ${wordsOf(node)}, ${node.failure}`;
   setText(title, node.isSelf ? said : `${said}. Opens its own console.`);
 }

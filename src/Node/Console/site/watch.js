@@ -104,14 +104,16 @@ function facts(survey) {
   const nodes = survey.nodes.map(node => {
     const link = leader?.view.members.find(member => member.id === node.id) ?? null;
     const isSilent = node !== leader && link?.lastContactMs > maxSilenceMs() && !isStalled(leader);
+    // A read replica with --join-token-file rejects the other nodes' token, so only the leader's link shows its state.
+    const isPrivate = Boolean(node.replica) && !node.view && /: 401\b/.test(node.failure);
     return {
       ...node,
       link,
       isLeader: node === leader,
       isSilent,
-      works: Boolean(node.view) && !node.view.rebuilding && !isStalled(node) && !isSilent,
+      works: (isPrivate || Boolean(node.view)) && !node.view?.rebuilding && !isStalled(node) && !isSilent,
       isSelf: node.id === survey.node,
-      state: !node.view ? 'unreachable' : node === leader ? 'leader' : roleOf(node),
+      state: !node.view && !isPrivate ? 'unreachable' : node === leader ? 'leader' : roleOf(node),
     };
   });
   return { nodes, self: nodes.find(node => node.isSelf) ?? null, leader: nodes.find(node => node.isLeader) ?? null };

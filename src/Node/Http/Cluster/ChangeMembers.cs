@@ -36,7 +36,11 @@ internal static class ChangeMembers
             && (addition!.Promotion != Promotion.Auto || body.AsSpan().EndsWith(""","promote":"auto"}"""u8))
         )
         {
-            addition = addition! with { IsPromotionAssigned = false };
+            addition = addition! with
+            {
+                IsPromotionAssigned = false,
+                IsVoteExpected = addition.Promotion == Promotion.Auto,
+            };
         }
 
         await ClusterRequests.ChangeMembersAsync(call, addition, body);

@@ -49,8 +49,8 @@ public sealed partial record NodeOptions
     [CustomOption(
         "join",
         "URL",
-        "join the cluster of the node with this HTTP API, or of any in a list with commas, if the data folder is new; "
-            + "with --members, start a cluster if those nodes respond and there is none"
+        "comma-separated URLs of existing members, through which a node with an empty data directory joins; "
+            + "with --members, it bootstraps a cluster only if these nodes respond and have none"
     )]
     public ImmutableArray<Uri> Join { get; init; } = [];
 

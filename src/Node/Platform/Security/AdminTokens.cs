@@ -56,7 +56,12 @@ internal sealed partial class AdminTokens
                 time,
                 log
             )
-        );
+        )
+        {
+            IsJoinToken = true,
+        };
+
+    public bool IsJoinToken { get; private init; }
 
     /// <summary>The token that this node presents to other nodes.</summary>
     public string NodeToken => _files.Current.First;

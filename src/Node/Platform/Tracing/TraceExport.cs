@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
@@ -46,16 +47,9 @@ internal sealed class TraceExport : IDisposable
                 exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? WithTracesPath(endpoint) : endpoint;
         }
 
-        // Only the library's own HTTP client loads the certificates of these variables.
-        string[] certificates = ["OTEL_EXPORTER_OTLP_CERTIFICATE", "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE"];
-        if (certificates.All(name => Environment.GetEnvironmentVariable(name) is null))
-        {
-            exporter.HttpClientFactory = () =>
-                new(new SocketsHttpHandler { ConnectCallback = HappyEyeballs.OpenAsync })
-                {
-                    Timeout = TimeSpan.FromMilliseconds(exporter.TimeoutMilliseconds),
-                };
-        }
+        // Only the library's own HTTP client loads the certificates that OpenTelemetry's variables name.
+        var createClient = exporter.HttpClientFactory;
+        exporter.HttpClientFactory = () => WithHappyEyeballs(createClient());
 
         var queue = new BatchExportActivityProcessorOptions();
         var watch = new ExportWatch(exporter.Endpoint, queue.MaxQueueSize, log, time);
@@ -94,6 +88,19 @@ internal sealed class TraceExport : IDisposable
                 ),
             ])
             .AddEnvironmentVariableDetector();
+
+    private static HttpClient WithHappyEyeballs(HttpClient client)
+    {
+        // HttpClientHandler does not expose this setting.
+        SocketsOf((HttpClientHandler)HandlerOf(client)).ConnectCallback = HappyEyeballs.OpenAsync;
+        return client;
+    }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_handler")]
+    private static extern ref HttpMessageHandler HandlerOf(HttpMessageInvoker client);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_underlyingHandler")]
+    private static extern ref SocketsHttpHandler SocketsOf(HttpClientHandler handler);
 
     private static Uri WithTracesPath(Uri endpoint)
     {

@@ -309,6 +309,28 @@ public sealed class MembershipRulesTests
         Assert.Equal(isOneProcess, _rules.Decide(View("n1! n2"), move) is MembershipDecision.Propose);
     }
 
+    [Theory]
+    [InlineData("10.0.0.2", false, false)]
+    [InlineData("10.0.0.2", true, true)]
+    [InlineData("127.0.0.2", false, true)]
+    public void Leader_moves_to_loopback_only_if_all_are_local(string other, bool isForced, bool moves)
+    {
+        var leader = Named("n1", "1") with { Peer = new("10.0.0.1", 7001) };
+        var moved = leader with { Peer = new("127.0.0.1", 7001) };
+        var members = ClusterConfiguration.Initial([leader, Named("n2", "2") with { Peer = new(other, 7001) }]);
+        var move = new MemberChange.Alter("n1")
+        {
+            Peer = moved.Peer,
+            IsForced = isForced,
+            Found = new Dictionary<Member, ProcessStamp?> { [moved] = ProcessStamp.Draw(leader) },
+        };
+
+        Assert.Equal(
+            moves,
+            _rules.Decide(View("n1! n2") with { Current = members }, move) is MembershipDecision.Propose
+        );
+    }
+
     private static MembershipView View(string text)
     {
         var parts = text.Split(", ");

@@ -28,6 +28,28 @@ public sealed class OneProcessTests
     }
 
     [Fact, Long]
+    public async Task Dead_url_is_rejected_for_the_leader_and_warns_for_a_follower()
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            2,
+            options => options with { Failover = FailoverMode.Manual }
+        );
+        await cluster.ElectFirstAsync("n1", Cancellation);
+        await cluster.ChangeAsync(new MemberChange.Raise(9), Cancellation);
+        var move = new MemberChange.Alter("n1") { Url = TestCluster.NewMember("n1").Url };
+
+        var ofLeader = await cluster["n1"].ChangeMembersAsync(move, Cancellation);
+        var ofFollower = await cluster["n1"].ChangeMembersAsync(move with { Id = "n2" }, Cancellation);
+
+        Assert.Equal(MembershipRejection.WouldLoseQuorum, Assert.IsType<MembershipResponse.Rejected>(ofLeader).Reason);
+        Assert.Contains(
+            "nothing listens",
+            Assert.IsType<MembershipResponse.Done>(ofFollower).Warning,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact, Long]
     public async Task Upgrade_with_a_short_wait_names_the_unresponsive_voter()
     {
         await using var cluster = TestCluster.Make(3);

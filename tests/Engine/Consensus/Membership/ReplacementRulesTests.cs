@@ -66,6 +66,21 @@ public sealed class ReplacementRulesTests
         Assert.Null(_rules.NextReplacement(View(joined), "n4"));
     }
 
+    [Theory]
+    [InlineData(Promotion.Auto, true)]
+    [InlineData(Promotion.Auto, false)]
+    [InlineData(Promotion.Never, false)]
+    public void Learner_that_an_older_raftctl_adds_is_not_a_spare(Promotion ofNode, bool joinsFirst)
+    {
+        var join = new MemberChange.Add(At("n4", 4), ofNode);
+        var add = join with { Promotion = Promotion.Auto, IsVoteExpected = true };
+        var members = Commit(joinsFirst ? Commit(_three, join) : _three, add);
+        members = (_rules.Decide(View(members), join) as MembershipDecision.Propose)?.Next ?? members;
+
+        var learner = members.Find("n4")!;
+        Assert.Equal((ofNode, false), (learner.Promotion, _rules.IsSpare(View(members), learner)));
+    }
+
     private static Member At(string name, int machine) =>
         new(name, new Uri($"http://127.0.0.{machine}:8001"), System.Net.IPEndPoint.Parse($"127.0.0.{machine}:7001"));
 

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Tests.Consensus.Log.Simulation;
 
 namespace RaftCluster.Tests.Consensus.Simulation;
@@ -86,27 +87,28 @@ internal sealed partial class CoreCluster
     /// <summary>A copy calls that has moved in a cluster of copies, so its configuration looks newer.</summary>
     private async Task MeetIsolatedCloneAsync(Schedule schedule, int[] voters)
     {
-        await RequireRejectionAsync(History.NameOf(Spare), isFinal: true);
+        var copies = voters.Select(node =>
+            _members[node == voters[1] ? node : Spare] with
+            {
+                Id = History.NameOf(node),
+            }
+        );
+        var claim = new MembersReport(long.MaxValue, Committed: default, [.. copies.Select(ProcessStamp.HashOf)]);
+        await RequireRejectionAsync(History.NameOf(Spare), isFinal: false);
         await RequireRejectionAsync(History.NameOf(voters[0]), isFinal: true);
-        schedule.Do("stops", [voters[0]], Kill);
-        await schedule.RequireProgressAsync(voters[1..]);
+        schedule.Do("stops", [voters[0], voters[2]], Kill);
+        await PassAsync(2);
         await RequireRejectionAsync(History.NameOf(voters[0]), isFinal: false);
+        await schedule.HealAsync(voters);
 
         async Task RequireRejectionAsync(string name, bool isFinal)
         {
-            // The network may lose the confirmation of the leader.
+            // A voter may not have committed the newest configuration yet.
             for (var turn = 0; turn < Bound; turn++)
             {
                 var clone = ProcessStamp.Draw(_members[Spare] with { Id = name });
                 var gate = _nodes[voters[1]]!.Core.Clones;
-                var rejection = await gate.CheckAsync(
-                    name,
-                    clone,
-                    long.MaxValue,
-                    isCommitted: true,
-                    isHandshakeOnly: false,
-                    default
-                );
+                var rejection = await gate.AdmitAsync(name, clone, claim, claim.Index, isHandshakeOnly: false, default);
                 if (rejection?.IsFinal == isFinal)
                 {
                     return;

@@ -81,6 +81,8 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
 
     public Task<ProcessStamp?> IdentifyAsync() => Task.FromResult(Connect()?.Core.Claim.Process);
 
+    public Task<MembersReport?> GetMembersAsync() => Task.FromResult(Connect()?.Core.Forks.Own);
+
     public async Task<LogMark> IntroduceAsync() =>
         Connect() is { } other && await IsServedAsync(other, isHandshakeOnly: true)
             ? other.Core.Peers.Find(from.Name)?.Watermark.Mark ?? default
@@ -108,17 +110,17 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
     private async Task<bool> IsServedAsync(CoreNode other, bool isHandshakeOnly = false)
     {
         var caller = from.Core;
-        var rejection = await other.Core.Clones.CheckAsync(
+        var rejection = await other.Core.Clones.AdmitAsync(
             from.Name,
             caller.Claim.Process,
+            caller.Forks.Own,
             caller.Callers.NewestIndex,
-            isCommitted: caller.Callers.Committed.Index == caller.Callers.NewestIndex,
             isHandshakeOnly,
             CancellationToken.None
         );
         if (rejection is { IsFinal: true })
         {
-            caller.Claim.OnDuplicateReported(rejection.Message);
+            await caller.Claim.OnDuplicateReportedAsync(other.Core.Forks.Own, rejection.Message);
         }
 
         return rejection is null;

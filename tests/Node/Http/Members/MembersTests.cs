@@ -131,6 +131,7 @@ public sealed class MembersTests
         var added = await follower.SendAsync("POST", "/v1/members", New.Replace("}", end), header);
 
         Assert.Equal((isStated, isStated), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
+        Assert.Equal(!isStated && end != "}", asked.IsVoteExpected);
     }
 
     [Fact]

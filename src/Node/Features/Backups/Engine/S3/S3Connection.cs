@@ -276,7 +276,14 @@ internal sealed partial class S3Connection : IDisposable
         // it would call this method recursively without end.
         return source is AssumeRoleAWSCredentials
             ? throw new IOException("the profile assumes one role by another: name a credentials file instead")
-            : new(source ?? new AnonymousAWSCredentials(), wanted.Region);
+            : new(
+                source ?? new AnonymousAWSCredentials(),
+                new AmazonSecurityTokenServiceConfig
+                {
+                    RegionEndpoint = wanted.Region,
+                    HttpClientFactory = new S3HttpClients(),
+                }
+            );
     }
 }
 

@@ -1,0 +1,134 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Tests.Consensus.Membership;
+
+/// <summary>Copies of a cluster that have committed their own configurations.</summary>
+public sealed class ForkTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(5, 2, 9, false)] // It lags.
+    [InlineData(21, 4, 30, false)] // It is ahead.
+    [InlineData(21, 0, 0, false)] // It has just joined.
+    [InlineData(10, 3, 20, true)]
+    [InlineData(20, 4, 30, true)]
+    [InlineData(5, 3, 10, true)]
+    [InlineData(5, 4, 9, true)]
+    [InlineData(21, 2, 30, true)]
+    public void Other_members_are_a_fork_unless_one_log_can_follow_the_other(
+        int index,
+        int term,
+        int commit,
+        bool isFork
+    )
+    {
+        var own = new MembersReport(10, new LogMark(3, 20), [1, 2, 3]);
+        var frame = Frame.Excluded(new MembersReport(index, new LogMark(term, commit), [4, 2, 3]), removedBy: 0, "");
+        var other = Frame.ReadRejection(FrameKind.Excluded, frame.AsSpan(Frame.HeadLength)).Sender!;
+
+        Assert.Equal((isFork, isFork), (own.HasForkedFrom(other), other.HasForkedFrom(own)));
+    }
+
+    [Theory, Long]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Original_that_has_followed_a_copy_is_rejected_by_the_others(bool isRemoved)
+    {
+        // Until the log has a configuration, each node takes the members from its options.
+        await using var cluster = await TestCluster.StartAsync(3);
+        await cluster.ChangeAsync(new MemberChange.Add(TestCluster.NewMember("n4"), Promotion.Never), Cancellation);
+        await cluster.ChangeAsync(new MemberChange.Remove("n4"), Cancellation);
+        await PutAsync(cluster, Durability.All);
+        foreach (var id in cluster.Running)
+        {
+            await cluster.StopAsync(id);
+        }
+
+        // A copy of n1 forms a majority with n3.
+        await using var fork = TestCluster.Make(0);
+        var (copy, nowhere) = (TestCluster.NewMember("n1"), TestCluster.NewMember("n2"));
+        fork.Name(copy, cluster.Members[1], cluster.Members[2]);
+        fork.Tune = options => options with { AlternativeAddress = id => id == "n1" ? copy.Peer : null };
+        foreach (var id in (string[])["n1", "n3"])
+        {
+            CopyDirectory(cluster.FolderOf(id), fork.FolderOf(id));
+            await fork.StartAsync(id);
+        }
+
+        var move = new MemberChange.Alter("n1")
+        {
+            Url = copy.Url,
+            Peer = copy.Peer,
+            IsForced = true,
+        };
+        await fork.ChangeAsync(move, Cancellation);
+        await PutAsync(fork, Durability.Quorum);
+        if (isRemoved)
+        {
+            await fork.ChangeAsync(new MemberChange.Remove("n2"), Cancellation);
+        }
+
+        await fork["n3"].WaitForAppliedAsync((await PutAsync(fork, Durability.Quorum)).Index, Cancellation);
+        await fork.StopAsync("n3");
+        await fork.StopAsync("n1");
+
+        // The originals have no leader, and logs that look like a prefix of the fork's.
+        cluster.Tune = options => options with { Failover = FailoverMode.Manual };
+        await cluster.StartAsync("n1");
+        await cluster.StartAsync("n2");
+        await fork.StartAsync(
+            "n1",
+            with: options => options with { Route = to => to.Id == "n2" ? nowhere.Peer : to.Peer }
+        );
+        await fork.StartAsync("n3");
+        foreach (var (from, to) in new[] { (cluster["n1"], "n3"), (cluster["n2"], "n3"), (fork["n3"], "n2") })
+        {
+            if (from.Core.Peers.Find(to)?.Link is { } link)
+            {
+                await Eventually.HoldsAsync("the fork is detected", () => IsRejectedAsync(link));
+            }
+        }
+
+        await Eventually.HoldsAsync(
+            "n1 leads",
+            async () => await cluster["n1"].FailOverAsync(Cancellation) is LeadershipResult.Done
+        );
+        await PutAsync(cluster, Durability.Quorum);
+        Assert.All(cluster.Nodes, node => Assert.Equal(cluster.Members, node.Status.Members.Select(one => one.Member)));
+        Assert.DoesNotContain(
+            cluster.Running,
+            id => cluster.Stopped(id).IsCompleted || cluster[id].Removed.IsCompleted
+        );
+    }
+
+    private static async Task<bool> IsRejectedAsync(IPeerLink link)
+    {
+        var failure = await Assert.ThrowsAsync<PeerUnavailableException>(() =>
+            link.ConfirmAsync(Cancellation).AsTask()
+        );
+        return failure.Message.Contains("disagree about the members", StringComparison.Ordinal);
+    }
+
+    private static Task<Proposal.Done> PutAsync(TestCluster cluster, Durability durability) =>
+        Eventually.HasAsync<Proposal.Done>(
+            "a write succeeds",
+            async () =>
+                await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(
+                    TestCluster.Put("a", "1"),
+                    durability,
+                    Cancellation
+                ) as Proposal.Done
+        );
+
+    private static void CopyDirectory(string from, string to)
+    {
+        foreach (var file in Directory.GetFiles(from, "*", SearchOption.AllDirectories))
+        {
+            var target = Path.Combine(to, Path.GetRelativePath(from, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(target)!);
+            File.Copy(file, target);
+        }
+    }
+}
