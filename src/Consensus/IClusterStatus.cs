@@ -59,6 +59,12 @@ public interface IClusterStatus
     CancellationToken Withdrawn => CancellationToken.None;
 
     /// <summary>
+    /// Whether this follower's disk is, or recently was, much slower than those of a majority that serves clients. The
+    /// node still serves, but clients that have a choice should leave it.
+    /// </summary>
+    bool IsSlow => false;
+
+    /// <summary>
     /// This machine's clock, as far as the other nodes' clocks agree with it. It gives the history its timestamps, and
     /// measures their age.
     /// </summary>

@@ -81,6 +81,9 @@ internal sealed record ResponseHeaders(
     /// <summary>The text of the header <c>Warning</c>.</summary>
     internal string? Warning { get; init; }
 
+    /// <summary>Whether the node advises its clients to use another one.</summary>
+    internal bool IsSlow { get; init; }
+
     internal long? RaisedStateVersion { get; init; }
 
     /// <summary>The rows that the node read for a list.</summary>

@@ -432,6 +432,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
                 showsData: response.ShowsData
             );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
+            _selector.LeaveIfSlow(response);
             _selector.LearnLeader(
                 response,
                 response.Problem?.Leader?.Id ?? response.Headers.Leader,

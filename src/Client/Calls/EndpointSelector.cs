@@ -67,6 +67,22 @@ internal sealed class EndpointSelector(
         }
     }
 
+    /// <summary>Leaves a node that reports a slow disk, once a probe has found a better endpoint.</summary>
+    internal void LeaveIfSlow(Attempt.Responded response)
+    {
+        if (response is not { Headers.IsSlow: true, Endpoint: { } slow })
+        {
+            return;
+        }
+
+        balancer?.Avoid(slow);
+        var current = Volatile.Read(ref _currentIndex);
+        if (endpoints[FirstUsableIndex(current)] == slow && monitor.FindBetter(slow) is { } better)
+        {
+            _ = Interlocked.CompareExchange(ref _currentIndex, endpoints.IndexOf(better), current);
+        }
+    }
+
     /// <summary>
     /// Records the leader. <paramref name="named"/> is its id or its address, as a response named it.
     /// <paramref name="url"/> is its address, if the caller knows that.

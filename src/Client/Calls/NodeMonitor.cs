@@ -118,6 +118,23 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         return node.IsUnusable;
     }
 
+    /// <summary>Probes the other endpoints, and returns one that was last found ready and not slow.</summary>
+    internal Uri? FindBetter(Uri slow)
+    {
+        foreach (var other in options.Endpoints.Where(other => other != slow).Select(NodeAt))
+        {
+            // Each result is used once, so that calls don't keep returning to a node that has failed since.
+            if (Interlocked.Exchange(ref other.IsFit, false))
+            {
+                return other.Endpoint;
+            }
+
+            Probe(other);
+        }
+
+        return null;
+    }
+
     /// <summary>Marks a suspect node as silent if another node has responded since its time was up.</summary>
     private void MarkSilentIfWitnessed(Node node, long suspectedAt)
     {
@@ -253,6 +270,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             // The response has a line "[-]name: reason" for each failed check.
             var hasLeader = !checks.Contains("[-]leader:", StringComparison.Ordinal);
             node.Responded = new ProbeResult(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
+            Volatile.Write(ref node.IsFit, response.IsSuccessStatusCode && !response.Headers.Contains("Raft-Slow"));
             // A node that has a leader again is no longer cut off.
             node.IsCutOff &= !hasLeader;
             RecordReceived(node.Endpoint);
@@ -283,6 +301,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         internal long ProbedAt = long.MinValue;
         internal long SuspectedAt;
         internal bool IsProbeInFlight;
+        internal bool IsFit;
 
         // Nothing was received from it for an interval. It becomes silent only once a witness confirms that.
         internal volatile bool IsSuspect;

@@ -136,7 +136,7 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
 
         async Task<(ResponseHeaders, TimeSpan)?> TimeAsync() =>
             await sender.SendAsync(_probe, address, _requestTimeout, CancellationToken.None)
-                is Attempt.Responded { Status: HttpStatusCode.OK } ready
+                is Attempt.Responded { Status: HttpStatusCode.OK, Headers.IsSlow: false } ready
                 ? (ready.Headers, options.Time.GetElapsedTime(ready.SentAt))
                 : null;
     }

@@ -93,6 +93,7 @@ internal static class ResponseReader
             response.Content.Headers.NonValidated.TryGetValues("Content-Type", out var type) ? type.ToString() : null
         )
         {
+            IsSlow = First(headers, "Raft-Slow") == "true",
             Replayed = First(headers, "Raft-Replayed") == "true",
             Lease = Number(First(headers, "Raft-Lease")),
             TimeLeft = Number(First(headers, "Raft-Ttl")) is { } left ? TimeSpan.FromMilliseconds(left) : null,

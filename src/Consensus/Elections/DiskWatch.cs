@@ -26,6 +26,7 @@ internal sealed partial class DiskWatch(
     private readonly DiskRules _rules = new(options.StallAfter, firstProbation: options.HandOverAfter * 6);
     private readonly HashSet<PeerMember> _asked = [];
     private volatile Service _service = new(new CancellationTokenSource());
+    private volatile bool _isSlow;
     private Task _probe = Task.CompletedTask;
 
     /// <summary>Returns the index of the entry that is being applied; 0 for none.</summary>
@@ -46,6 +47,9 @@ internal sealed partial class DiskWatch(
 
     /// <inheritdoc cref="IClusterStatus.Withdrawn"/>
     public CancellationToken Withdrawn => _service.Ended.Token;
+
+    /// <inheritdoc cref="IClusterStatus.IsSlow"/>
+    public bool IsSlow => _isSlow;
 
     /// <inheritdoc cref="DiskRules.IsBetter"/>
     public bool IsBetter(string voter) => Locked(rules => rules.IsBetter(voter));
@@ -94,6 +98,9 @@ internal sealed partial class DiskWatch(
             }
 
             Act(before, Verdict);
+
+            // No client escapes a slow leader, and all read replicas may have slower disks than the voters.
+            _isSlow = Locked(static rules => rules.DivertsClients) && !raft.IsLeading && peers.LocalVotes;
             foreach (var voter in query is null ? [] : peers.Others)
             {
                 BackgroundTasks.Forget("disk watch", OnFailure.EndNode, AskAsync(voter, query!.Value, token));

@@ -35,6 +35,9 @@ internal sealed partial class LeaderReachability(
     public string? UnreachableReason(string? leader) =>
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == leader ? failure.Why : null;
 
+    // A read replica may get the leader's messages only through its feeder. It forgets the leader when they stop.
+    private bool IsFed => peers.Local is { } self && peers.Replicas.Contains(self) && knownLeader.Leader is not null;
+
     protected override async Task RunAsync(CancellationToken token)
     {
         while (true)
@@ -75,7 +78,7 @@ internal sealed partial class LeaderReachability(
         {
             // Count a failure only if connecting failed while the leader's messages still arrive. A request that was
             // sent may only be slow; its connection is closed now, so the next probe tests a new one.
-            var isConnectFailure = !lost.IsSent && contact.SinceLastContact < options.ElectionTimeout;
+            var isConnectFailure = !lost.IsSent && (contact.SinceLastContact < options.ElectionTimeout || IsFed);
             var why = $"it receives the leader's messages, but can't connect to it: {lost.Message}";
             _failure = new Failure(leader, isConnectFailure ? count + 1 : count, why);
             if (isConnectFailure && count + 1 == FailuresInARow)

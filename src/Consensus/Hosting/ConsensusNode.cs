@@ -89,6 +89,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     public CancellationToken Withdrawn => Core.DiskWatch.Withdrawn;
 
+    public bool IsSlow => Core.DiskWatch.IsSlow;
+
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>
     public Task<string> Removed => Core.ConfigurationWatch.Removed;
 

@@ -49,13 +49,16 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     private const int LimitsUntilSlow = 3;
     private const int LimitsForAnEntry = 5;
 
-    /// <summary>How long a leader with a quick disk waits for a commit on slow ones. After that they count as hung.</summary>
+    /// <summary>How long a leader with a quick disk waits for a commit on slow ones, which may be hung.</summary>
     private const int LimitsForACommit = 10;
 
     private const int MaxDoublings = 6;
 
     /// <summary>A smaller difference between two disks is not worth a change of leader.</summary>
     private static readonly TimeSpan _minDifference = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>Quicker syncs cost clients less than the loss of a node's capacity.</summary>
+    private static readonly TimeSpan _minDelayOfClients = TimeSpan.FromMilliseconds(100);
 
     private static readonly TimeSpan _forgottenAfter = TimeSpan.FromHours(1);
 
@@ -72,6 +75,9 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     private Wait? _entry;
     private Wait? _commit;
     private TimeSpan? _slowSince;
+
+    // It stays set for the whole probation, because the disk may be quick only while the clients are away.
+    private bool _hasDelayedClients;
 
     // When the disk was last worse than the others, and how often it has become so again after a probation.
     private (TimeSpan At, int Relapses, DiskHealth Health)? _trouble;
@@ -90,7 +96,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     public bool IsOnProbation => _trouble is var (at, relapses, _) && Now - at < firstProbation * (1 << relapses);
 
     /// <summary>Such a node succeeds no slow leader: if leading is what slows a disk, the role would circle.</summary>
-    public bool WasSlow => IsOnProbation && _trouble?.Health == DiskHealth.Slow;
+    public bool WasSlow => _hasDelayedClients || (IsOnProbation && _trouble?.Health == DiskHealth.Slow);
+
+    /// <summary>
+    /// Whether clients should prefer other nodes. A majority of the voters must report that they keep their own.
+    /// </summary>
+    public bool DivertsClients => _hasDelayedClients && IsMajority(KeepsClients);
 
     /// <summary>How long a sync takes, including one that has not ended.</summary>
     public TimeSpan SyncTime => Max(_view.SyncTime, AgeOf(_sync));
@@ -115,6 +126,9 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
                 _trouble is var (at, count, _) && Now - at < _forgottenAfter ? count + (IsOnProbation ? 0 : 1) : 0;
             _trouble = (Now, Math.Min(relapses, MaxDoublings), Verdict.Health);
         }
+
+        _hasDelayedClients |= Verdict.Health == DiskHealth.Slow && _view.SyncTime >= _minDelayOfClients;
+        _hasDelayedClients &= IsOnProbation;
     }
 
     /// <summary>Whether a log that has no sync to judge by should test the disk now.</summary>
@@ -132,7 +146,8 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     {
         var needsProof = IsWaiting && _sync?.IsOvertaken != true && _entry?.IsOvertaken != true;
         var awaitsVoters = AgeOf(_commit) > limit / Factor && AgeOf(_commit) < limit * LimitsForACommit;
-        var isDoubted = Verdict.Health != DiskHealth.Ok || _view.SyncTime > _minDifference || awaitsVoters;
+        var isDoubted =
+            Verdict.Health != DiskHealth.Ok || _view.SyncTime > _minDifference || awaitsVoters || _hasDelayedClients;
         if (!needsProof && Verdict.Health == _reported && !(isDoubted && Now >= _nextQueryAt))
         {
             return null;
@@ -251,6 +266,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 #endif
         return _view.SyncTime > _minDifference + (known.Reply.SyncTime * Factor) + known.RoundTrip + (_jitter * 2);
     }
+
+    private bool KeepsClients(string voter) =>
+        _replies.TryGetValue(voter, out var known)
+        && Now - known.At <= limit * 2
+        && !known.Reply.WasSlow
+        && known.Reply.SyncTime < limit;
 
     private bool IsMajority(Func<string, bool> counts) => _view.Voters.Count(counts) > _view.Voters.Length / 2;
 

@@ -65,7 +65,7 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// <summary>The poll is lost if it is still open then.</summary>
     public TimeSpan Deadline { get; init; }
 
-    /// <summary>Replaces the deadline while the candidate can expect to win; null for a poll that needs no disk.</summary>
+    /// <summary>Replaces the deadline while the candidate can expect to win; null if no vote is saved.</summary>
     public TimeSpan? ExtendedDeadline { get; init; }
 
     /// <summary>The pre-vote that led to this election; null for none, as in a hand-over.</summary>

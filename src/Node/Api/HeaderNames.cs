@@ -50,6 +50,7 @@ internal static class HeaderNames
     public const string Role = "Raft-Role";
     public const string Scanned = "Raft-Scanned";
     public const string TableAbsent = "Raft-Table-Absent";
+    public const string Slow = "Raft-Slow";
     public const string Staleness = "Raft-Staleness";
     public const string Term = "Raft-Term";
     public const string Ttl = "Raft-Ttl";

@@ -158,7 +158,7 @@ export class Balancer {
       const response = await this.#fetch(url + PROBE_PATH, { signal: end.signal, cache: 'no-store', redirect: 'error' })
       await response.text()
       const { ok, headers } = response
-      if (!ok || !this.#isOwn(url, headers) || !this.#hasRole(headers)) return undefined
+      if (!ok || headers.has('Raft-Slow') || !this.#isOwn(url, headers) || !this.#hasRole(headers)) return undefined
       return { id: headers.get('Raft-Node') ?? url, roundTrip: now() - sentAt }
     } catch {
       return undefined

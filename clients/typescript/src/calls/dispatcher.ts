@@ -295,6 +295,10 @@ export class Dispatcher {
     if (repeats) this.#repeatNoStore.add(node)
     else this.#repeatNoStore.delete(node)
 
+    if (reply.headers.has('Raft-Slow')) {
+      this.nodes.leaveSlow(node)
+      this.balancer?.avoid(node)
+    }
     this.tokens.clock.observe(reply.headers)
     if (reply.status !== 401 && !isNodeFailure(reply)) this.status.set('online')
     const consistency = call.headers?.['Raft-Consistency']

@@ -1,7 +1,7 @@
 import { after, now, within } from './time.js'
 
-/** `cut-off` is a node that responds, but knows no leader. */
-type Health = 'ready' | 'cut-off' | 'silent'
+/** `cut-off` is a node that responds, but knows no leader. An `impaired` one is slow, or otherwise not ready. */
+type Health = 'ready' | 'impaired' | 'cut-off' | 'silent'
 
 const PROBE_TIMEOUT = 5000
 
@@ -25,6 +25,7 @@ export class Nodes {
   readonly #names = new Set<string>()
   #rounds = 0
   #nextRoundAt = 0
+  #nextSearchAt = 0
   #current: string
 
   constructor(urls: readonly string[], silenceTimeout: number, send: typeof fetch) {
@@ -44,6 +45,17 @@ export class Nodes {
   leave(node: string): void {
     this.#suspects.add(node)
     if (node === this.#current) this.#current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node
+  }
+
+  /** Leaves a node that reports a slow disk, once a probe has found a better one. */
+  leaveSlow(node: string): void {
+    if (node !== this.#current || now() < this.#nextSearchAt) return
+    this.#nextSearchAt = now() + PROBE_TIMEOUT
+    for (const other of this.all.filter(each => each !== node)) {
+      void this.#probe(other, AbortSignal.timeout(PROBE_TIMEOUT)).then(health => {
+        if (health === 'ready' && this.#current === node) this.#current = other
+      })
+    }
   }
 
   hasAlternative(node: string): boolean {
@@ -128,7 +140,7 @@ export class Nodes {
     try {
       const probe = this.#probe(node, end.signal)
       const health = await within(probe, this.#interval)
-      if (health === 'ready') return false
+      if (health === 'ready' || health === 'impaired') return false
 
       const askedAt = now()
       const witnesses = this.all.filter(other => other !== node).map(async other => {
@@ -157,7 +169,8 @@ export class Nodes {
       this.heard(node)
       const name = response.headers.get('Raft-Node')
       if (name) this.#names.add(name)
-      return checks.includes('[-]leader:') ? 'cut-off' : 'ready'
+      if (checks.includes('[-]leader:')) return 'cut-off'
+      return response.ok && !response.headers.has('Raft-Slow') ? 'ready' : 'impaired'
     } catch {
       return 'silent'
     }

@@ -28,6 +28,21 @@ function scripted(script, { probe = ok(), ...options } = {}) {
   return { client, sent, each: name => sent.map(request => request[name]) }
 }
 
+const slow = ok({}, { 'Raft-Slow': 'true' })
+for (const [other, status, headers, next] of [
+  ['ready', 200, {}, 'b'],
+  ['not ready', 503, {}, 'a'],
+  ['slow too', 200, { 'Raft-Slow': 'true' }, 'a'],
+]) {
+  test(`a client of a slow node goes on at ${next} if the other is ${other}`, async () => {
+    const { client, each } = scripted([slow, slow], { probe: () => new Response(null, { status, headers }) })
+    await client.kv.put('k', 'v')
+    await new Promise(resolve => setImmediate(resolve))
+    await client.kv.put('k', 'v')
+    assert.deepEqual(each('node'), ['a', next])
+  })
+}
+
 const commitTimeout = problem(504, 'commit-timeout', { outcome: 'unknown' })
 const proxyError = () => new Response('<h1>Bad Gateway</h1>', { status: 502 })
 const applied = problem(504, 'durability-timeout', { outcome: 'applied', retryable: true })

@@ -10,6 +10,7 @@ internal static class HealthPages
     public const string Sites = "sites";
 
     private const string Leaderless = "leaderless";
+    private const string Speed = "speed";
     private const string Strict = "strict";
 
     private static readonly TimeSpan _confirmTimeout = TimeSpan.FromMilliseconds(250);
@@ -23,8 +24,9 @@ internal static class HealthPages
     {
         // With ?leaderless, only the checks run that tables without a leader need.
         var ofSites = call.Query.TakeFlag(Sites, out var withSites);
+        var ofSpeed = call.Query.TakeFlag(Speed, out var withSpeed);
         var ofStrict = call.Query.TakeFlag(Strict, out var isStrict);
-        if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites ?? ofStrict) is { } problem)
+        if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites ?? ofSpeed ?? ofStrict) is { } problem)
         {
             return call.RejectAsync(problem);
         }
@@ -48,6 +50,12 @@ internal static class HealthPages
                 var checks = leaderless
                     ? health.LeaderlessChecks(probesDisk)
                     : health.Checks(probesDisk, maxStaleness, isStrict);
+                if (withSpeed)
+                {
+                    const string Why = "this node's disk has recently been much slower than those of a majority";
+                    checks = [.. checks, new(Speed, call.Api.Consensus.IsSlow ? Why : null)];
+                }
+
                 return withSites
                     ?
                     [
@@ -58,6 +66,7 @@ internal static class HealthPages
             },
             Leaderless,
             Sites,
+            Speed,
             Strict
         );
     }

@@ -66,6 +66,10 @@ internal static class NodeSpec
                 {
                     MayBeEmpty = true,
                 },
+                InQuery("speed", Bool, "Also checks that its disk is not much slower than those of a majority.") with
+                {
+                    MayBeEmpty = true,
+                },
                 InQuery("sites", Bool, "Also checks that this site is no standby, and not far behind another.") with
                 {
                     MayBeEmpty = true,

@@ -29,6 +29,11 @@ internal static class ResponseHeaders
         Header.Common(HeaderNames.Leader, Text, "The leader's id; absent while none is known."),
         Header.Common(HeaderNames.Role, WordsOf<Role>(HttpCodes.Text), "The role of Raft-Node."),
         Header.Common(
+            HeaderNames.Slow,
+            Bool,
+            "Present if the disk of Raft-Node is slow, so that other nodes respond sooner."
+        ),
+        Header.Common(
             HeaderNames.Staleness,
             Amount,
             "How far behind the leader the response is at most, in milliseconds: 0 for "

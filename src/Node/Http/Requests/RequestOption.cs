@@ -82,6 +82,7 @@ internal static class RequestOptionNames
         [HeaderNames.Replayed] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Revision] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Role] = RequestOption.EchoedResponseHeader,
+        [HeaderNames.Slow] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Staleness] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Term] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Lease] = RequestOption.EchoedResponseHeader,

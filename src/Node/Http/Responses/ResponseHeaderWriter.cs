@@ -67,18 +67,23 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
     }
 
     /// <summary>Sets the headers that identify this node, on a response that is relayed from the leader.</summary>
-    public void SetForwarded(IHeaderDictionary headers)
+    public void SetForwarded(IHeaderDictionary headers) => SetNode(headers, Leadership());
+
+    private void SetNode(IHeaderDictionary headers, LeadershipText leadership)
     {
         headers[HeaderNames.Node] = node;
-        headers[HeaderNames.Role] = Leadership().Role;
+        headers[HeaderNames.Role] = leadership.Role;
+        if (consensus.IsSlow)
+        {
+            headers[HeaderNames.Slow] = "true";
+        }
     }
 
     private void SetLeadership(IHeaderDictionary headers)
     {
         var leadership = Leadership();
         headers[HeaderNames.Term] = leadership.Term;
-        headers[HeaderNames.Node] = node;
-        headers[HeaderNames.Role] = leadership.Role;
+        SetNode(headers, leadership);
         if (leadership.Leader is { } leader)
         {
             headers[HeaderNames.Leader] = leader;

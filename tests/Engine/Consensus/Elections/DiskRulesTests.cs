@@ -128,6 +128,35 @@ public sealed class DiskRulesTests
     }
 
     [Fact]
+    public void Slow_disk_diverts_clients_until_its_probation_ends()
+    {
+        Sync(4, ms: 40, _quick, _quick);
+        Assert.False(_rules.DivertsClients);
+        Sync(4, ms: 350, _quick, _quick);
+        Sync(29, ms: 2, _quick, _quick);
+        Assert.True(_rules.DivertsClients);
+        Sync(2, ms: 2, _quick, _quick);
+        Assert.False(_rules.DivertsClients);
+    }
+
+    [Fact]
+    public void Slow_disk_keeps_its_clients_unless_a_majority_takes_them()
+    {
+        DiskReply[][] minorities =
+        [
+            [_quick],
+            [_quick, _quick with { WasSlow = true }],
+        ];
+        foreach (var replies in minorities)
+        {
+            Sync(4, ms: 350, _quick, _quick);
+            Assert.True(_rules.DivertsClients);
+            Sync(3, ms: 350, replies);
+            Assert.False(_rules.DivertsClients);
+        }
+    }
+
+    [Fact]
     public void Voter_that_was_slow_is_no_successor()
     {
         Sync(4, ms: 350, _quick with { WasSlow = true }, _quick);

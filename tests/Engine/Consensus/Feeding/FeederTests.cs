@@ -69,6 +69,20 @@ public sealed class FeederTests
     }
 
     [Fact, Long]
+    public async Task Replica_that_reaches_only_its_feeder_reports_that()
+    {
+        await using var cluster = await StartAsync(1);
+        await JoinAsync(cluster, "r2", "far");
+        await AssertAllReadAWriteAsync(cluster);
+        await JoinAsync(cluster, "r1", "far", WithoutRouteTo("n1"));
+        await UntilFedByAsync(cluster, "r2");
+
+        cluster["n1"].Core.Peers.Find("r1")!.Link!.Dispose();
+
+        await Eventually.HoldsAsync("r1 notices", () => cluster["r1"].Status.LeaderUnreachable is not null);
+    }
+
+    [Fact, Long]
     public async Task Leader_feeds_a_replica_that_its_feeder_cannot_reach()
     {
         await using var cluster = await TestCluster.StartAsync(1);

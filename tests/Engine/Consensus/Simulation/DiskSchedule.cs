@@ -56,8 +56,9 @@ internal sealed class DiskSchedule(CoreCluster cluster, Schedule schedule, Rando
         schedule.Do("slows the disk of", [0], _ => victim.SyncTime = SlowSync);
         await schedule.RequireAsync(
             () => Has(victim, DiskHealth.Slow) && Nodes[1..].Any(node => node.Leads),
-            () => "the slow node keeps the lead"
+            () => $"the slow node keeps the lead: {Describe(victim)}"
         );
+        await schedule.RequireAsync(() => victim.Core.DiskWatch.IsSlow, () => "the slow node keeps its clients");
         var orders = victim.Orders;
         await cluster.PassAsync(6);
         cluster.History.Require(victim.Orders == orders, "its priority has brought the slow node back");

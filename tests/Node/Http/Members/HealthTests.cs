@@ -25,6 +25,22 @@ public sealed class HealthTests
     }
 
     [Fact]
+    public async Task Slow_node_fails_only_the_speed_check_and_keeps_serving()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var quick = await node.GetAsync("/readyz?speed");
+        Assert.Equal(200, quick.Status);
+        Assert.Null(quick["Raft-Slow"]);
+
+        node.Consensus.IsSlow = true;
+
+        Assert.Equal(503, (await node.GetAsync("/readyz?speed")).Status);
+        Assert.Equal(200, (await node.GetAsync("/readyz")).Status);
+        var read = await node.GetAsync("/v1/kv/a");
+        Assert.Equal((404, "true"), (read.Status, read["Raft-Slow"]));
+    }
+
+    [Fact]
     public async Task Without_a_leader_it_lives_but_is_not_ready()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -31,6 +31,9 @@ internal sealed partial class TestConsensus(
     /// <inheritdoc/>
     public ulong HistoryId { get; set; }
 
+    /// <inheritdoc/>
+    public bool IsSlow { get; set; }
+
     /// <summary>Whether the others are out of reach.</summary>
     public bool IsCutOff { get; set; }
 
