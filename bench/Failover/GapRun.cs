@@ -101,8 +101,7 @@ internal sealed class GapRun(
         var gaps = new List<WriteGap>();
         for (var round = 1; round <= repeats; round++)
         {
-            // Alternate the order of the products.
-            foreach (var product in round % 2 == 1 ? products : products.Reverse())
+            foreach (var product in products)
             {
                 gaps.Add(await LoseAsync(product, loss, round, stop));
                 measured(gaps[^1]);
@@ -128,7 +127,7 @@ internal sealed class GapRun(
         {
             try
             {
-                var (gap, failed) = await LoseOnceAsync(servers, loss, stop);
+                var (gap, failed) = await LoseOnceAsync(servers, loss, round, stop);
                 return new WriteGap(
                     servers.Name,
                     round,
@@ -150,12 +149,15 @@ internal sealed class GapRun(
     private async Task<(TimeSpan Gap, int Failed)> LoseOnceAsync(
         IFailoverServers servers,
         Loss loss,
+        int round,
         CancellationToken stop
     )
     {
         var leader = await servers.LeaderAsync(stop);
-        var asked = (leader + 1) % 3;
-        var heir = (leader + 2) % 3;
+
+        // The followers take turns, because RaftCluster usually elects the node after the leader.
+        var asked = (leader + 1 + (round % 2)) % 3;
+        var heir = 3 - leader - asked;
         TimeSpan gap;
         int failed;
         await using (var prober = new Prober(servers, asked, every))
@@ -196,8 +198,10 @@ internal sealed class GapRun(
                     break;
             }
 
-            await ServesAsync(prober, moment, stop);
+            // The old leader may have served a write between that moment and the signal.
+            await ServesAsync(prober, Stopwatch.GetTimestamp(), stop);
             await Task.Delay(_settle, stop);
+            await prober.FinishAsync(_settle);
             (gap, failed) = (prober.LongestGapSince(moment), prober.Failed - before);
         }
 
@@ -213,7 +217,9 @@ internal sealed class GapRun(
         }
 
         await servers.ReadyAsync(stop);
-        await Task.Delay(_settle, stop);
+
+        // With several products, a cluster settles during the others' rounds.
+        await Task.Delay(products.Count > 1 ? TimeSpan.Zero : _settle, stop);
         return (gap, failed);
     }
 

@@ -20,6 +20,7 @@ internal sealed class Prober : IAsyncDisposable
     private readonly ConcurrentQueue<(long Sent, long Acknowledged)> _acknowledged = new();
     private readonly IFailoverServers _servers;
     private readonly int _asked;
+    private readonly PeriodicTimer _beat;
     private readonly Task _sending;
     private int _underWay;
     private int _failed;
@@ -29,8 +30,8 @@ internal sealed class Prober : IAsyncDisposable
     /// <param name="every">How often.</param>
     public Prober(IFailoverServers servers, int asked, TimeSpan every)
     {
-        (_servers, _asked) = (servers, asked);
-        _sending = SendAsync(every);
+        (_servers, _asked, _beat) = (servers, asked, new PeriodicTimer(every));
+        _sending = SendAsync();
     }
 
     /// <summary>How many were rejected, or not responded to.</summary>
@@ -62,32 +63,43 @@ internal sealed class Prober : IAsyncDisposable
         return Stopwatch.GetElapsedTime(0, longest);
     }
 
+    /// <summary>
+    /// Stops sending, and gives the writes in flight some more time. The rest count as failed, because a product may
+    /// take much longer to report a write that it has lost.
+    /// </summary>
+    public async Task FinishAsync(TimeSpan limit)
+    {
+        _beat.Dispose();
+        _end.CancelAfter(limit);
+        await _sending;
+    }
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
+        _beat.Dispose();
         await _end.CancelAsync();
         await _sending;
         _http.Dispose();
         _end.Dispose();
     }
 
-    private async Task SendAsync(TimeSpan every)
+    private async Task SendAsync()
     {
-        using var beat = new PeriodicTimer(every);
-        try
+        var writes = new List<Task>();
+        for (var key = 0; await _beat.WaitForNextTickAsync(); key++)
         {
-            for (var key = 0; await beat.WaitForNextTickAsync(_end.Token); key++)
+            if (Volatile.Read(ref _underWay) < MostUnderWay)
             {
-                if (Volatile.Read(ref _underWay) < MostUnderWay)
-                {
-                    _ = WriteAsync(key % 1_000);
-                }
+                writes.Add(WriteAsync(key % 1_000));
+            }
+            else
+            {
+                Interlocked.Increment(ref _failed);
             }
         }
-        catch (OperationCanceledException)
-        {
-            // The measurement has ended.
-        }
+
+        await Task.WhenAll(writes);
     }
 
     private async Task WriteAsync(int key)
