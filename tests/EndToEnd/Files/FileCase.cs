@@ -211,7 +211,7 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
         var checks = await Task.WhenAll(swept.Affected.Select(node => KnownRows.TrySendAsync(node, "/readyz")));
         var (rebuilding, refilling) = (Failing("rebuilt"), Failing("copies"));
         return checks.Contains(null) ? null
-            : rebuilding > 1 && rebuilding == checks.Length ? NeedsRecovery
+            : rebuilding > 1 && (rebuilding == checks.Length || swept.Affected.Any(GetsNoVotes)) ? NeedsRecovery
             : refilling > 1 && swept.Affected.All(HasLostReplica) ? NeedsMerge
             : rebuilding + refilling == 0 && await _rows.AreServedAsync(swept.First) ? Serves
             : null;
@@ -219,6 +219,10 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
         int Failing(string check) =>
             checks.Count(one => one?.Text.Contains($"[-]{check}:", StringComparison.Ordinal) == true);
     }
+
+    // One intact node rebuilds the others only if they know that it has all entries of their old logs.
+    private static bool GetsNoVotes(NodeProcess node) =>
+        node.Log.Errors.TakeLast(15).Count(line => line.Contains("stands for election", StringComparison.Ordinal)) >= 8;
 
     // The check "copies" also fails for a moment at each start, until the replica is open.
     private bool HasLostReplica(NodeProcess node) =>
