@@ -100,7 +100,8 @@ internal static partial class Audited
         AuditEntry entry;
         try
         {
-            entry = await audit.BeginAsync(
+            entry = await call.BeginAuditAsync(
+                audit,
                 new AuditAction(
                     name,
                     json => WriteCaller(json, call),

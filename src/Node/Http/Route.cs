@@ -124,13 +124,15 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
         async ValueTask CatchUpAndAdmitAsync()
         {
+            var startedAt = call.Api.Time.GetTimestamp();
             var (newest, problem) = await authenticator.FindNewestAsync(credentials);
-            await (newest is null ? RejectAsync(call, problem!) : AdmitAsync(call, newest, right));
+            var waited = call.Api.Time.GetElapsedTime(startedAt);
+            await (newest is null ? RejectAsync(call, problem!) : AdmitAsync(call, newest, right, waited));
         }
     }
 
     /// <summary>Checks the limits and the rights of an authenticated caller, and then serves the request.</summary>
-    private ValueTask AdmitAsync(Call call, Caller caller, Right right)
+    private ValueTask AdmitAsync(Call call, Caller caller, Right right, TimeSpan waited = default)
     {
         call.Caller = caller = RightsOf(call, caller);
         // EnterAccount counts the request against the caller's limits, and returns the error if one is exceeded.
@@ -139,7 +141,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             return call.RejectAsync(limited);
         }
 
-        return CheckAccess(call, caller, right) is { } problem ? RejectAsync(call, problem) : ServeAsync(call);
+        return CheckAccess(call, caller, right) is { } problem ? RejectAsync(call, problem) : ServeAsync(call, waited);
     }
 
     /// <summary>The caller with the rights that it has in this request.</summary>
@@ -238,10 +240,14 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     }
 
     // Parses and checks the request's options, and runs the handler. Each step returns its error, or null.
-    private ValueTask ServeAsync(Call call)
+    private ValueTask ServeAsync(Call call, TimeSpan waited = default)
     {
         var problem =
-            call.ReadOptions() ?? RejectReplicaOptions(call) ?? AdmitConditionalWrite(call) ?? ReserveIfLongLived(call);
+            call.ReadOptions()
+            ?? RejectIfLate(call, waited)
+            ?? RejectReplicaOptions(call)
+            ?? AdmitConditionalWrite(call)
+            ?? ReserveIfLongLived(call);
         if (problem is not null)
         {
             return call.RejectAsync(problem);
@@ -333,6 +339,14 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
         return TablePath.Read(call, out var table) is null ? table : TableNames.KeyValue;
     }
+
+    private static Problem? RejectIfLate(Call call, TimeSpan waited) =>
+        waited == TimeSpan.Zero || call.MayStartAfter(waited)
+            ? null
+            : new(ProblemCode.NotCaughtUp, "the request timed out while its token was verified; nothing was done")
+            {
+                Retryable = true,
+            };
 
     // A write with If-Match or If-None-Match compares a row, so the caller's limit on reads applies too.
     private Problem? AdmitConditionalWrite(Call call) =>

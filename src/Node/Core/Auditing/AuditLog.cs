@@ -54,6 +54,43 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         return entry;
     }
 
+    /// <summary>Records that an action was requested, unless a stalled disk makes that take too long.</summary>
+    /// <exception cref="IOException">The line can't be written in time, so the action must not be started.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
+    public async ValueTask<AuditEntry> BeginAsync(AuditAction action, TimeSpan timeout)
+    {
+        var entry = NewEntry(action);
+        var line = Format("requested", entry, json => WriteAction(json, action));
+        var isInTime = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var deadline = new CancellationTokenSource(timeout, time);
+        await using var onTimeout = deadline.Token.Register(() => isInTime.TrySetResult(false));
+        var locking = _writeLock.WaitAsync(deadline.Token);
+        await locking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (locking.IsCompletedSuccessfully)
+        {
+            // A write can't be cancelled, so it gets a thread that the request can leave behind.
+            await await Task.WhenAny(Task.Run(Write, CancellationToken.None), isInTime.Task);
+        }
+
+        return await isInTime.Task ? entry : throw TimedOut();
+
+        void Write()
+        {
+            try
+            {
+                _file.Write(line.Span);
+                if (!isInTime.TrySetResult(true))
+                {
+                    _file.Write(Format("outcome", entry, json => WriteOutcome(json, entry, NotApplied)).Span);
+                }
+            }
+            finally
+            {
+                _writeLock.Release();
+            }
+        }
+    }
+
     /// <summary>Records the outcome of an action.</summary>
     /// <param name="outcome">
     /// The outcome: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.
@@ -67,8 +104,7 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
             entry,
             json =>
             {
-                json.WriteString("outcome", outcome);
-                json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.StartedAt).TotalMilliseconds);
+                WriteOutcome(json, entry, outcome);
                 writeDetails?.Invoke(json);
             }
         );
@@ -88,6 +124,8 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <summary>The outcome of an action that may or may not have taken effect.</summary>
     public const string Unknown = "unknown";
 
+    public static IOException TimedOut() => new("the write did not finish within the request's timeout");
+
     public static bool IsFailure(Exception failed) => failed is IOException or UnauthorizedAccessException;
 
     public void Dispose()
@@ -98,6 +136,12 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
 
     private AuditEntry NewEntry(AuditAction action) =>
         new(action, RandomNumberGenerator.GetHexString(16, lowercase: true), time.GetTimestamp());
+
+    private void WriteOutcome(Utf8JsonWriter json, AuditEntry entry, string outcome)
+    {
+        json.WriteString("outcome", outcome);
+        json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.StartedAt).TotalMilliseconds);
+    }
 
     private static void WriteAction(Utf8JsonWriter json, AuditAction action)
     {
@@ -112,6 +156,20 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <c>outcome</c>, or <c>done</c> for an action with a single line.
     /// </summary>
     private async ValueTask WriteAsync(string phase, AuditEntry entry, Action<Utf8JsonWriter> writeDetails)
+    {
+        var line = Format(phase, entry, writeDetails);
+        await _writeLock.WaitAsync();
+        try
+        {
+            _file.Write(line.Span);
+        }
+        finally
+        {
+            _writeLock.Release();
+        }
+    }
+
+    private ReadOnlyMemory<byte> Format(string phase, AuditEntry entry, Action<Utf8JsonWriter> writeDetails)
     {
         var line = new ArrayBufferWriter<byte>(512);
         using (var json = new Utf8JsonWriter(line, JsonText.Options))
@@ -135,15 +193,7 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         }
 
         line.Write("\n"u8);
-        await _writeLock.WaitAsync();
-        try
-        {
-            _file.Write(line.WrittenSpan);
-        }
-        finally
-        {
-            _writeLock.Release();
-        }
+        return line.WrittenMemory;
     }
 }
 

@@ -20,7 +20,12 @@ internal sealed partial class EtcdAudit(Call http)
 
     /// <summary>Runs an action, and writes an audit line before and after it.</summary>
     /// <param name="method">The method, which must have an audit action.</param>
-    public async ValueTask<Reply> RunAsync(EtcdMethod method, IMessage request, Func<ValueTask<Reply>> handler)
+    public async ValueTask<Reply> RunAsync(
+        EtcdCall call,
+        EtcdMethod method,
+        IMessage request,
+        Func<ValueTask<Reply>> handler
+    )
     {
         if (http.Api.Audit is not { } audit)
         {
@@ -30,7 +35,7 @@ internal sealed partial class EtcdAudit(Call http)
         AuditEntry entry;
         try
         {
-            entry = await audit.BeginAsync(ActionOf(method, json => WriteBody(json, request)));
+            entry = await call.BeginAuditAsync(audit, ActionOf(method, json => WriteBody(json, request)));
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {

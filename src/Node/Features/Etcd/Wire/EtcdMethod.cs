@@ -110,7 +110,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     }
 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
-        new EtcdAudit(call.Http).RunAsync(this, request, () => handler(call, request));
+        new EtcdAudit(call.Http).RunAsync(call, this, request, () => handler(call, request));
 }
 
 /// <summary>A method whose client or server may send any number of messages.</summary>
@@ -123,6 +123,7 @@ internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdSta
         Action is null
             ? await handler(call, stream)
             : await new EtcdAudit(call.Http).RunAsync(
+                call,
                 this,
                 new SnapshotRequest(),
                 async () => await handler(call, stream)
