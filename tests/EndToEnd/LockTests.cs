@@ -79,8 +79,7 @@ public sealed class LockTests : ClusterTests
         var put = UpRun.Raftctl("put");
         var raftctl = $"'{put.FileName}' '{put.ArgumentList[0]}' --timeout 2m";
 
-        // raftctl takes over this grant, so its lease lasts until the test ends it, and --ttl sets only raftctl's own
-        // timer. The command pauses raftctl first of all, so that this timer can't stop it on a slow machine either.
+        // The lock is released by force long before its ttl, which is all that a paused raftctl's watchdog knows.
         await AcquireAsync(Cluster.Nodes[0], "x", "ttl=1h");
         var script = $"""
             kill -s STOP $PPID
@@ -98,7 +97,7 @@ public sealed class LockTests : ClusterTests
             "--guard",
             "jobs/",
             "--ttl",
-            "10s",
+            "1h",
             "--owner",
             "x",
             "--",
@@ -136,11 +135,12 @@ public sealed class LockTests : ClusterTests
                 (await Cluster.Nodes[0].Client.PutAsync("jobs/1", "y", ("Raft-Fence", $"a;{fresh}"))).Status
             );
 
+            await File.WriteAllTextAsync(At("end"), "", TestContext.Current.CancellationToken);
             Signals.Send(holder.Id, Signal.Continue);
             var said = await holder.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
             await holder.WaitForExitAsync(TestContext.Current.CancellationToken);
             Assert.Equal(RaftCluster.Cli.ExitCodes.LockLost, holder.ExitCode);
-            Assert.Contains("the lock 'a' was lost: the command was stopped", said, StringComparison.Ordinal);
+            Assert.Contains("the lock 'a' was lost before the command ended", said, StringComparison.Ordinal);
         }
         finally
         {

@@ -31,6 +31,33 @@ public sealed class HeldJobTests
         await AssertOutputEndsAsync(raftctl);
     }
 
+    [Theory, Long]
+    [InlineData("lock")]
+    [InlineData("elect --value v")]
+    public async Task Job_and_its_daemon_end_while_raftctl_is_paused(string command)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /proc and setsid");
+        await using var node = await TestNode.LeaderAsync();
+        using var raftctl = StartShell(
+            $"exec \"$1\" -e {node.Self.Url} {command} jobs --ttl 10s --grace 100ms -- sh -c \"$2\"",
+            Path.ChangeExtension(UpRun.Program(), null),
+            $"kill -s STOP $PPID; {JobWithDaemon}"
+        );
+        try
+        {
+            int[] job = [await IdAsync(raftctl), await IdAsync(raftctl)];
+
+            await Eventually.HoldsAsync("the job ends", () => !job.Any(HeldProcesses.IsRunning));
+        }
+        finally
+        {
+            using var resume = StartShell($"kill -s CONT {raftctl.Id}");
+        }
+
+        await raftctl.WaitForExitAsync(Cancellation);
+        Assert.Equal(ExitCodes.LockLost, raftctl.ExitCode);
+    }
+
     [Fact]
     public async Task Job_and_its_daemon_end_with_the_lock()
     {

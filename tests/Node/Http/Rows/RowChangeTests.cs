@@ -110,6 +110,7 @@ public sealed class RowChangeTests
             "unknown",
             (await node.SendAsync("PUT", Row, Whole(2), context, "Idempotency-Repeat: true")).Outcome
         );
+        Assert.Equal(400, (await node.SendAsync("PUT", Row, Whole(2), "Idempotency-Repeat: true; hedge")).Status);
         Assert.Equal(1, (await node.GetAsync(Row)).Json.GetProperty("stock").GetInt32());
         Assert.Equal(200, (await node.SendAsync("PUT", Row, Whole(2), "Idempotency-Repeat: true")).Status);
     }
