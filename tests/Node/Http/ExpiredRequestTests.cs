@@ -9,13 +9,13 @@ using RaftCluster.Tests.StateMachine;
 namespace RaftCluster.Tests.Node.Http;
 
 /// <summary>A request whose deadline passes before its handler starts is never applied.</summary>
-public sealed class LateRequestTests : IDisposable
+public sealed class ExpiredRequestTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
     private readonly SkippingTime _time = new();
     private readonly AuditLog _audit;
 
-    public LateRequestTests() => _audit = new(_folder.Sub("audit.jsonl"), 1 << 20, "n1", new SlowAuditTime(_time));
+    public ExpiredRequestTests() => _audit = new(_folder.Sub("audit.jsonl"), 1 << 20, "n1", new SlowAuditTime(_time));
 
     public void Dispose()
     {
