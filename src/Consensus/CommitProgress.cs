@@ -5,6 +5,7 @@ namespace RaftCluster.Node.Consensus;
 /// </summary>
 internal sealed class CommitProgress
 {
+    private readonly ProgressGate _commits;
     private long _committed;
     private Action? _onCommit;
 
@@ -12,6 +13,7 @@ internal sealed class CommitProgress
     public CommitProgress(long applied)
     {
         _committed = applied;
+        _commits = new ProgressGate(applied);
         Applied = new ProgressGate(applied);
     }
 
@@ -39,6 +41,7 @@ internal sealed class CommitProgress
             if (Interlocked.CompareExchange(ref _committed, index, before) == before)
             {
                 _onCommit?.Invoke();
+                _commits.Advance(index);
                 return index - before;
             }
         }
@@ -53,6 +56,8 @@ internal sealed class CommitProgress
         Commit(index);
         Applied.Advance(index);
     }
+
+    public ValueTask WaitForCommitAsync(long index, CancellationToken token) => _commits.WaitAsync(index, token);
 
     /// <summary>Waits until one more entry is applied than now.</summary>
     public ValueTask WaitForNextAsync(CancellationToken token) => Applied.WaitAsync(Applied.Reached + 1, token);

@@ -12,6 +12,14 @@ public interface IProposer
     IReadOnlyList<MemberStatus> VotersLowOnSpace => [];
 
     /// <summary>
+    /// Commits a small transaction whose outcome does not matter. It waits neither for queued writes nor for entries to
+    /// be applied, so the caller must have only one in flight.
+    /// </summary>
+    /// <returns>True if it is committed; false if it is not, or that is unknown.</returns>
+    async ValueTask<bool> TryCommitAheadAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        await ProposeAsync(transaction, Durability.Quorum, cancellation) is Proposal.Done;
+
+    /// <summary>
     /// On a leader, the most disk space that a transaction may need now (see <see cref="EntryCost"/>).
     /// </summary>
     long CostLimit => long.MaxValue;

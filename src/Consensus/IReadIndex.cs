@@ -17,6 +17,9 @@ public interface IReadIndex
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation);
 
+    /// <summary>A committed entry as the state machine will get it; null if this node's log does not have it.</summary>
+    ReadOnlyMemory<byte>? ReadCommitted(long index) => null;
+
     /// <summary>Waits until <paramref name="revision"/> is applied here.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation);

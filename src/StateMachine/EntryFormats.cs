@@ -25,6 +25,9 @@ public static class EntryFormats
     /// <summary>The oldest format that removes a range of any size at a fixed cost (<see cref="Clearing"/>).</summary>
     public const byte OfClearings = 4;
 
+    /// <summary>The oldest format that has <see cref="Operation.DeleteRange.LargeParts"/>.</summary>
+    public const byte OfLargeParts = 9;
+
     /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
     public const byte OfLeaderless = 4;
 

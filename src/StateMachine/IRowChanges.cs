@@ -68,7 +68,8 @@ internal interface IRowChanges
     long CountOfLease(long lease);
 
     /// <summary>The rows of a range that are on leases, with their lease ids.</summary>
-    List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range);
+    /// <param name="count">How many rows the range has, which bounds the work.</param>
+    List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range, long count);
 
     void SetListed(long lease, in RowId row, bool listed);
 

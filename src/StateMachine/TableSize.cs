@@ -6,6 +6,9 @@ public readonly record struct TableSize(long Rows, long Bytes)
 {
     public static TableSize operator +(TableSize one, TableSize other) =>
         new(one.Rows + other.Rows, one.Bytes + other.Bytes);
+
+    public static TableSize operator -(TableSize one, TableSize other) =>
+        new(one.Rows - other.Rows, one.Bytes - other.Bytes);
 }
 
 /// <summary>The size of a range at an earlier revision.</summary>

@@ -21,6 +21,7 @@ public readonly struct Writable
     public bool FullDisks => _version >= EntryFormats.OfFullDisks;
     public bool HiddenSummands => _version >= EntryFormats.OfHiddenSummands;
     public bool IdOffset => _version >= EntryFormats.OfIdOffset;
+    public bool LargeParts => _version >= EntryFormats.OfLargeParts;
     public bool Leaderless => _version >= EntryFormats.OfLeaderless;
     public bool LeaseCheckpoints => _version >= EntryFormats.OfLeaseCheckpoints;
     public bool LeaseCreators => _version >= EntryFormats.OfLeaseCreators;

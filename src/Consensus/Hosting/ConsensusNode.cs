@@ -125,6 +125,11 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         ProposalOrigin? origin = null
     ) => Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred, origin);
 
+    public ValueTask<bool> TryCommitAheadAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        Core.Proposer.TryCommitAheadAsync(transaction, Core.Progress, cancellation);
+
+    public ReadOnlyMemory<byte>? ReadCommitted(long index) => Core.Persistent.ReadCommitted(index);
+
     public void ProposeDeferred() => Core.Proposer.ProposeWaiting();
 
     public ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation) =>

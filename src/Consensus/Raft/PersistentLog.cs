@@ -342,6 +342,17 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         return await _log.SyncAsync(endIndex) ? _progress.Commit(endIndex) : 0L;
     }
 
+    /// <inheritdoc cref="IReadIndex.ReadCommitted"/>
+    public ReadOnlyMemory<byte>? ReadCommitted(long index)
+    {
+        if (index > _progress.Committed || _log.Read(index, index, maximumBytes: 1) is not [var entry])
+        {
+            return null;
+        }
+
+        return entry.Kind == LogEntryKind.Command ? entry.Payload : ReadOnlyMemory<byte>.Empty;
+    }
+
     ValueTask IAuditTrail.WaitForApplyAsync(CancellationToken token) => _progress.WaitForNextAsync(token);
 
     ValueTask IAuditTrail.WaitForApplyAsync(long index, CancellationToken token) =>

@@ -32,8 +32,16 @@ internal sealed class Replicator(
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     public async ValueTask ReplicateAsync(ProposedEntry entry)
     {
+        var leadership = await SendAsync(entry);
+        await raft.AuditTrail.WaitForApplyAsync(entry.Index, leadership.Ended);
+    }
+
+    /// <summary>Appends an entry, and starts to replicate it.</summary>
+    /// <exception cref="NotLeaderException">This node does not lead, and has appended nothing.</exception>
+    public async ValueTask<Leadership> SendAsync(ProposedEntry entry)
+    {
         var leadership = Current ?? throw new NotLeaderException();
-        var index = await raft.AuditTrail.AppendAsync(entry, CancellationToken.None);
+        _ = await raft.AuditTrail.AppendAsync(entry, CancellationToken.None);
         leadership.Send();
 
         // Usually a reply triggers the commit. If this node is the only voter, none will come.
@@ -44,7 +52,7 @@ internal sealed class Replicator(
             leadership.CompleteReads();
         }
 
-        await raft.AuditTrail.WaitForApplyAsync(index, leadership.Ended);
+        return leadership;
     }
 
     /// <summary>Called in each of the library's rounds for each other voter, whose heartbeat is then due.</summary>

@@ -61,7 +61,7 @@ internal sealed partial class Proposer(
     private RequestId? _shared;
 #endif
 
-    private bool IsDrained => _inFlight == 0 && _waiting.Count == 0;
+    private bool IsDrained => _inFlight == 0 && _ahead == 0 && _waiting.Count == 0;
 
     /// <summary>Keeps entries within the free disk space; null when that is not monitored.</summary>
     public DiskAdmission? Admission { get; set; }

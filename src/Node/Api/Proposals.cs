@@ -210,8 +210,11 @@ internal static class Proposals
         var plan = request.RejectionUnlessReplayed is { } pendingRejection
             ? Plan.Reject(pendingRejection)
             : Prepare(request, change);
-        return plan.Rejection is not null || change.FreesHistory
-            ? new ExaminedWrite(plan, CapacityProblem: null, IsLarge: false)
+        var tooSlow = plan.Rejection is null
+            ? request.Node.MaxWriteWork.Reject(request.Node, change, plan.Transaction)
+            : null;
+        return plan.Rejection is not null || change.FreesHistory || tooSlow is not null
+            ? new ExaminedWrite(plan, tooSlow, IsLarge: false)
             : WriteAdmission.Examine(
                 request,
                 plan,
@@ -224,11 +227,14 @@ internal static class Proposals
     /// Turns a bug in building a transaction into a rejection. The caller then learns that nothing was applied, and the
     /// other items of a batch continue.
     /// </summary>
-    private static Plan Prepare(RequestContext request, Change change)
+    public static Plan Prepare(RequestContext request, Change change)
     {
         try
         {
-            return change.Prepare(request);
+            var plan = change.Prepare(request);
+            return change is { RemovesMany: true } and not RangeRemoval
+                ? RangeRemoval.InBulk(request.Node, plan)
+                : plan;
         }
         catch (ExpectationException failure)
         {

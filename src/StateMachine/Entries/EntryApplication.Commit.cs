@@ -16,7 +16,7 @@ internal sealed partial class EntryApplication
     private void Commit(
         ref AppliedPosition position,
         Overlay overlay,
-        RangeRemoval? cleared = null,
+        BulkRemoval? cleared = null,
         bool isStamped = false
     )
     {
@@ -40,18 +40,18 @@ internal sealed partial class EntryApplication
 
         // 3. Write the rows, the caches of system tables, and the range removal. The first change begins the revision.
         Invariant.Holds(overlay.Revision == position.Revision + 1, "rows and the change log get the same revision");
-        foreach (var row in overlay.Changes)
+        var written = 0;
+        foreach (var range in overlay.Cleared)
         {
-            BeginRevisionOnce(position, ref hasRevision);
-            Write(row, overlay.Revision);
-            UpdateDerivedState(row, overlay.Revision);
+            WriteRows(position, overlay.Touched[written..range.RowsBefore], ref hasRevision);
+            WriteRemoval(position, range, ref hasRevision);
+            written = range.RowsBefore;
         }
 
+        WriteRows(position, overlay.Touched[written..], ref hasRevision);
         if (cleared is { } removed)
         {
-            BeginRevisionOnce(position, ref hasRevision);
-            _rows.RemoveAll(removed.Table, removed.Range, removed.Size, overlay.Revision);
-            _changes.AddClear(removed.Table, removed.Range, removed.Size);
+            WriteRemoval(position, removed, ref hasRevision);
         }
 
         if (!hasRevision)
@@ -77,7 +77,7 @@ internal sealed partial class EntryApplication
         in AppliedPosition position,
         Overlay overlay,
         bool isStamped,
-        ref RangeRemoval? cleared
+        ref BulkRemoval? cleared
     )
     {
         // Mark the shared rows that the end of a lease has removed as expired, so that other sites can tell this from a
@@ -103,6 +103,26 @@ internal sealed partial class EntryApplication
         // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them. This needs
         // no condition: changes from another site renew leases too, and without shared rows it does nothing.
         RowExpiry.RenewRecords(overlay, _shared);
+    }
+
+    private void WriteRows(in AppliedPosition position, ReadOnlySpan<OverlayRow> rows, ref bool hasRevision)
+    {
+        foreach (var row in rows)
+        {
+            if (row.IsChanged)
+            {
+                BeginRevisionOnce(position, ref hasRevision);
+                Write(row, position.Revision + 1);
+                UpdateDerivedState(row, position.Revision + 1);
+            }
+        }
+    }
+
+    private void WriteRemoval(in AppliedPosition position, in BulkRemoval removed, ref bool hasRevision)
+    {
+        BeginRevisionOnce(position, ref hasRevision);
+        _rows.RemoveAll(removed.Table, removed.Range, removed.Size, position.Revision + 1);
+        _changes.AddClear(removed.Table, removed.Range, removed.Size);
     }
 
     private void Write(OverlayRow row, long revision)

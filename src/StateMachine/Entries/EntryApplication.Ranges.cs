@@ -56,33 +56,33 @@ internal sealed partial class EntryApplication
             return WithRangeResult(first, position.Revision, removed);
         }
 
-        // The rows are not deleted one by one, so nothing else would take them off their leases. Lease 0 means none.
-        foreach (var (lease, row) in _rows.LeasedRows(table, range))
-        {
-            overlay.Lists.Move(row, lease, to: 0);
-        }
+        // Known is the range's size at an earlier revision, so that its rows need not all be counted now.
+        var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
+        overlay.DetachAll(table, range, size);
 
         // If the operations above dropped the table, the versions that lost its conflicts go with it.
         DropLostVersions(overlay, clearing.Table);
-        // Known is the range's size at an earlier revision, so that its rows need not all be counted now.
-        var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
-        Commit(ref position, overlay, size.Rows > 0 ? new RangeRemoval(table, range, size) : null);
-
-        // All entries of an empty table are stale, so they can go at once too, and reads need not wait for a sweep.
-        if (_entryFormat >= EntryFormats.OfEmptiedIndexes && size.Rows > 0 && _rows.SizeOf(table).Rows == 0)
+        Commit(ref position, overlay, size.Rows > 0 ? new BulkRemoval(table, range, size) : null);
+        if (_entryFormat >= EntryFormats.OfEmptiedIndexes && size.Rows > 0)
         {
-            foreach (var index in _indexed.Of(table))
-            {
-                _indexed.Abandoned.Enqueue(index.Entries);
-            }
+            AbandonEntriesIfEmpty(table);
         }
 
         return WithRangeResult(first, position.Revision, size.Rows);
     }
 
+    // All entries of an empty table are stale, so they can go at once too, and reads need not wait for a sweep.
+    private void AbandonEntriesIfEmpty(byte[] table)
+    {
+        foreach (var index in _rows.SizeOf(table).Rows == 0 ? _indexed.Of(table) : [])
+        {
+            _indexed.Abandoned.Enqueue(index.Entries);
+        }
+    }
+
     /// <summary>
     /// Empties the secondary indexes that the last transaction has dropped, failed or left without rows. The entries of
-    /// each index are a system table. A revision can clear only one range, so each index gets its own revision.
+    /// each index are a system table. Each index gets its own revision.
     /// </summary>
     private void ClearAbandonedEntries(ref AppliedPosition position)
     {
@@ -91,7 +91,7 @@ internal sealed partial class EntryApplication
             var table = Encoding.UTF8.GetBytes(name);
             if (_rows.SizeOf(table) is { Rows: > 0 } size)
             {
-                Commit(ref position, new Overlay(_rows, position), new RangeRemoval(table, KeyRange.All, size));
+                Commit(ref position, new Overlay(_rows, position), new BulkRemoval(table, KeyRange.All, size));
             }
         }
     }
@@ -103,7 +103,4 @@ internal sealed partial class EntryApplication
             Revision = revision,
             Results = first.Results.Add(new OperationResult.RangeDeleted(removedRows)),
         };
-
-    /// <summary>A range of rows that is removed at once.</summary>
-    private readonly record struct RangeRemoval(byte[] Table, KeyRange Range, TableSize Size);
 }

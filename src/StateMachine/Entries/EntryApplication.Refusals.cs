@@ -78,6 +78,15 @@ internal sealed partial class EntryApplication
             sizeChanges[table] = sizeChanges.GetValueOrDefault(table) + removed + added;
         }
 
+        foreach (var cleared in overlay.Cleared)
+        {
+            var table = Names.Of(cleared.Table);
+            if (sizeChanges.TryGetValue(table, out var ofRows))
+            {
+                sizeChanges[table] = ofRows - cleared.Size;
+            }
+        }
+
         foreach (var (table, change) in sizeChanges)
         {
             var quota = _quotas.Find(table)!.Value;

@@ -63,6 +63,7 @@ internal sealed partial class EntryApplication
         Invariant.Holds(index > before.Index, "entries arrive in the log's order, each once");
         Invariant.Holds(term >= before.Term, "terms never go back");
         _leaseEvents.Clear();
+        _accessChanges.Clear();
         var position = before with { Index = index, Term = term };
         if (entry.IsEmpty)
         {
@@ -289,6 +290,11 @@ internal sealed partial class EntryApplication
         }
 
         Commit(ref position, overlay);
+        foreach (var cleared in overlay.Cleared)
+        {
+            AbandonEntriesIfEmpty(cleared.Table);
+        }
+
         // The progress of subscriptions is stored outside the rows too, so Commit does not write it.
         overlay.Progress?.ForEach(saved => _rows.SaveProgress(saved.Name, saved.Part, saved.Record));
         return transacted with { Revision = position.Revision };

@@ -146,7 +146,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// </summary>
     private void CountClearing(Clearing clearing)
     {
-        if (IsShared(clearing.Table))
+        if (RangePlanner.IsShared(rows, clearing.Table))
         {
             // A shared table is cleared row by row, because other sites must receive each delete.
             CountRangeRemoval(clearing.Table, clearing.Range);
@@ -173,7 +173,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 CountReplacement(delete.Table, delete.Key.Span, writtenBytes: 0);
                 break;
             case Operation.DeleteRange range:
-                CountRangeRemoval(range.Table, new KeyRange(range.Start, range.End));
+                CountEach(range.SmallParts, part => CountRangeRemoval(range.Table, part));
                 break;
             case Operation.Put { Key.IsEmpty: true } generated:
                 // An empty key is generated when the put is applied. The row is new, so it replaces nothing.
@@ -311,7 +311,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// <summary>When a table stops being shared, its conflicting versions are written again as lost versions.</summary>
     private void CountEndOfSharing(string table, ReadOnlySpan<byte> definition)
     {
-        if (IsShared(table) && SharedTable.Read(table, definition) is null)
+        if (RangePlanner.IsShared(rows, table) && SharedTable.Read(table, definition) is null)
         {
             CountEach(
                 rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision),
@@ -391,10 +391,6 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
         return cost;
     }
-
-    private bool IsShared(string table) =>
-        rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(table), rows.Position.Revision) is { } definition
-        && SharedTable.Read(table, definition.Value.Span) is not null;
 
     private long LengthOfRow(string table, ReadOnlySpan<byte> key) =>
         rows.Get(table, key, rows.Position.Revision) is { } row ? key.Length + row.Value.Length : 0;

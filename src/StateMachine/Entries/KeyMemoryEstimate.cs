@@ -121,12 +121,7 @@ public static class KeyMemoryEstimate
         {
             sum += branch[index] switch
             {
-                Operation.DeleteRange range => rows.MemoryToRemove(
-                    range.Table,
-                    new KeyRange(range.Start, range.End),
-                    isClearing: false,
-                    maxBytes - sum
-                ),
+                Operation.DeleteRange range => MemoryOfRange(range, rows, maxBytes - sum),
                 Operation.Choose choose => Math.Max(
                     MemoryOfRanges(choose.Then, rows, maxBytes - sum),
                     MemoryOfRanges(choose.Else, rows, maxBytes - sum)
@@ -136,6 +131,15 @@ public static class KeyMemoryEstimate
         }
 
         return sum;
+    }
+
+    private static long MemoryOfRange(Operation.DeleteRange range, IRowReader rows, long maxBytes)
+    {
+        var ofLargeParts = range.LargeParts.IsEmpty
+            ? 0
+            : rows.MemoryToRemove(range.Table, new KeyRange(range.Start, range.End), isClearing: true, maxBytes);
+        return ofLargeParts
+            + range.SmallParts.Sum(part => rows.MemoryToRemove(range.Table, part, isClearing: false, maxBytes));
     }
 
     /// <summary>
@@ -148,7 +152,7 @@ public static class KeyMemoryEstimate
     /// <summary>
     /// The memory needed to end the costliest of the leases that a transaction puts rows on, with those rows added.
     /// </summary>
-    private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes)
+    internal static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes)
     {
         var rowsByLease = Growth
             .Flatten(transaction.Then.Concat(transaction.Else))

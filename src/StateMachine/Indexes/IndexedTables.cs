@@ -100,6 +100,15 @@ internal sealed class IndexedTables
             }
         }
 
+        MarkStale(rows, cleared);
+        foreach (var range in rows.Cleared)
+        {
+            MarkStale(rows, range.Table);
+        }
+    }
+
+    private void MarkStale(Overlay rows, byte[]? cleared)
+    {
         if (cleared is not null && Has(cleared))
         {
             // A clear removes a range of rows without reading them, so their entries can't be found here. Mark the

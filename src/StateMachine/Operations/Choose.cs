@@ -21,7 +21,8 @@ public abstract partial record Operation
 
         internal override string Label => "choose";
 
-        internal override byte Format => EntryFormats.OfChoices;
+        internal override byte Format =>
+            Then.Concat(Else).Select(static operation => operation.Format).Append(EntryFormats.OfChoices).Max();
 
         internal override bool Grows => Then.Concat(Else).Any(operation => operation.Grows);
 

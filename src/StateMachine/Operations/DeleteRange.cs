@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+using System.Text;
 using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
@@ -10,11 +12,23 @@ public abstract partial record Operation
     public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
         : Operation(Table)
     {
-        internal override OperationKind Kind => OperationKind.DeleteRange;
+        /// <summary>
+        /// The parts of the range that are cleared, in key order. They change the cost, and not the result. No other
+        /// operation that runs with this one may change a row in them.
+        /// </summary>
+        public ImmutableArray<LargePart> LargeParts { get; init; } = [];
+
+        /// <summary>The rest of the range, which is deleted row by row.</summary>
+        internal IEnumerable<KeyRange> SmallParts =>
+            new KeyRange(Start, End).Without(LargeParts.Select(static part => part.Range));
+
+        internal override OperationKind Kind =>
+            LargeParts.IsEmpty ? OperationKind.DeleteRange : OperationKind.DeleteLargeRange;
 
         internal override string Label => "delete-range";
 
-        internal override byte Format => Math.Max(FormatOf(Start), FormatOf(End));
+        internal override byte Format =>
+            LargeParts.IsEmpty ? Math.Max(FormatOf(Start), FormatOf(End)) : EntryFormats.OfLargeParts;
 
         // It only removes rows, so it is accepted on a full disk too.
         internal override bool Grows => false;
@@ -24,19 +38,67 @@ public abstract partial record Operation
         internal static DeleteRange Read(scoped ref SpanReader reader) =>
             new(reader.ReadTable(), reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
 
+        internal static DeleteRange ReadWithParts(scoped ref SpanReader reader)
+        {
+            var delete = Read(ref reader);
+            reader.Require(!SystemTables.IsSystem(delete.Table), "a system table is cleared");
+            var parts = new LargePart[reader.U8("part count")];
+            for (var at = 0; at < parts.Length; at++)
+            {
+                parts[at] = new LargePart(
+                    new KeyRange(reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0)),
+                    new KnownSize(reader.I64("revision"), new TableSize(reader.I64("rows"), reader.I64("bytes")))
+                );
+                reader.Require(parts[at].Range.HasKeys(), "a part of a range has no keys");
+            }
+
+            return delete with
+            {
+                LargeParts = [.. parts],
+            };
+        }
+
         internal override void Write(ByteWriter writer)
         {
             writer.WriteTable(Table);
             writer.WriteKey(Start.Span, minLength: 0);
             writer.WriteKey(End.Span, minLength: 0);
+            if (LargeParts.IsEmpty)
+            {
+                return;
+            }
+
+            writer.U8(checked((byte)LargeParts.Length));
+            foreach (var (range, known) in LargeParts)
+            {
+                writer.WriteKey(range.Start.Span, minLength: 0);
+                writer.WriteKey(range.End.Span, minLength: 0);
+                writer.WriteNumbers(known.Revision, known.Size.Rows, known.Size.Bytes);
+            }
         }
 
-        internal override OperationResult? Evaluate(in OperationContext context) =>
-            context.FailIfOverspent(
-                new OperationResult.RangeDeleted(
-                    Remove(context.Rows, Table, new KeyRange(Start, End), context.Allowance)
-                )
-            );
+        internal override OperationResult? Evaluate(in OperationContext context)
+        {
+            // Other sites must receive each delete of a shared table.
+            var parts = LargeParts.IsEmpty || context.Shared.Has(Encoding.UTF8.GetBytes(Table)) ? [] : LargeParts;
+            var rest = new KeyRange(Start, End);
+            var count = 0L;
+
+            // The deletes become events in this order, so it must be that of the keys.
+            foreach (var part in parts)
+            {
+                if (!part.Range.Start.IsEmpty)
+                {
+                    count += Remove(context.Rows, Table, rest with { End = part.Range.Start }, context.Allowance);
+                }
+
+                count += context.Rows.Clear(Table, part);
+                rest = rest with { Start = part.Range.Start };
+            }
+
+            count += Remove(context.Rows, Table, rest, context.Allowance);
+            return context.FailIfOverspent(new OperationResult.RangeDeleted(count));
+        }
 
         /// <summary>
         /// Removes the rows one by one, and returns their number. Each row counts against <paramref name="allowance"/>,

@@ -40,6 +40,7 @@ internal enum OperationKind : byte
     StepIndex = 151,
     WidenIndexes = 152,
     FillIndex = 153,
+    DeleteLargeRange = 160,
 }
 
 /// <summary>
@@ -60,6 +61,7 @@ internal static class OperationCodec
             OperationKind.Put => Operation.Put.Read(ref reader),
             OperationKind.Delete => Operation.Delete.Read(ref reader),
             OperationKind.DeleteRange => Operation.DeleteRange.Read(ref reader),
+            OperationKind.DeleteLargeRange => Operation.DeleteRange.ReadWithParts(ref reader),
             OperationKind.Get => Operation.Get.Read(ref reader),
             OperationKind.Range => Operation.Range.Read(ref reader, isLong: false),
             OperationKind.Patch => Operation.Patch.Read(ref reader),

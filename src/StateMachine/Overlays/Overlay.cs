@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace RaftCluster.StateMachine;
@@ -17,6 +18,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     // which they were first touched. Each has its metadata from before and from now.
     private readonly Dictionary<string, OverlayTable> _tables = new(StringComparer.Ordinal);
     private readonly List<OverlayRow> _touched = [];
+    private List<BulkRemoval>? _cleared;
 
     /// <summary>The revision that this transaction gets if it changes something.</summary>
     public long Revision => position.Revision + 1;
@@ -39,6 +41,12 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     /// <summary>The changed rows, in the order in which they were first touched.</summary>
     public IEnumerable<OverlayRow> Changes => _touched.Where(row => row.IsChanged);
+
+    /// <summary>The same, including the rows that have no net change.</summary>
+    public ReadOnlySpan<OverlayRow> Touched => CollectionsMarshal.AsSpan(_touched);
+
+    /// <summary>The ranges that <see cref="Clear"/> has removed, in order.</summary>
+    public ReadOnlySpan<BulkRemoval> Cleared => CollectionsMarshal.AsSpan(_cleared);
 
     /// <summary>The buffered changes to the leases' lists of rows.</summary>
     public LeaseLists Lists { get; } = new(rows);
@@ -76,11 +84,18 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public void Expect(string table, ReadOnlySpan<byte> key) => rows.Expect(Utf8(table), key);
 
     public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
-        FindTouched(table, key) is { } touched ? touched.Metadata : rows.Find(Utf8(table), key);
+        FindTouched(table, key) is { } touched ? touched.Metadata : FindUntouched(TableOf(table), key);
 
     /// <summary>Reads a row as this transaction sees it; null if there is none.</summary>
-    public Row? Find(string table, ReadOnlySpan<byte> key) =>
-        FindTouched(table, key) is { } touched ? touched.ToRow() : FindStored(table, key);
+    public Row? Find(string table, ReadOnlySpan<byte> key)
+    {
+        if (_cleared is not null && TableOf(table).IsCleared(key))
+        {
+            return null;
+        }
+
+        return FindTouched(table, key) is { } touched ? touched.ToRow() : FindStored(table, key);
+    }
 
     /// <summary>How much a table held before this transaction.</summary>
     public TableSize StoredSizeOf(string table) => rows.SizeOf(Utf8(table));
@@ -109,13 +124,11 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Scan(table, range)];
 
     /// <summary>Counts the rows of a range without scanning them; null if that is not possible.</summary>
-    public long? CountFromIndex(string table, KeyRange range)
-    {
-        if (HasNoKeys(range))
-        {
-            return 0;
-        }
+    public long? CountFromIndex(string table, KeyRange range) =>
+        Uncleared(table, range).Aggregate((long?)0, (sum, piece) => sum + CountUncleared(table, piece));
 
+    private long? CountUncleared(string table, KeyRange range)
+    {
         // The index counts the stored rows. Add those that this transaction has inserted, and subtract its deletes. The
         // sum is null if the count from the index is.
         var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending: false);
@@ -128,11 +141,14 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public IEnumerable<Row> Scan(string table, KeyRange range, bool descending = false, bool withValues = true)
     {
-        if (HasNoKeys(range))
-        {
-            yield break;
-        }
+        var pieces = Uncleared(table, range);
+        return (descending ? pieces.Reverse() : pieces).SelectMany(piece =>
+            ScanUncleared(table, piece, descending, withValues)
+        );
+    }
 
+    private IEnumerable<Row> ScanUncleared(string table, KeyRange range, bool descending, bool withValues)
+    {
         using var stored = rows.Scan(Utf8(table), range.Start.Span, range.End.Span, descending);
         using var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending).GetEnumerator();
         var hasStored = stored.Next();
@@ -206,7 +222,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         // come too early in the order of changes, which affects the state hash.
         var touched = TableOf(table);
         var row = touched.Find(key);
-        if (row is null && rows.Find(touched.Name, key) is { Exists: true } metadata)
+        if (row is null && FindUntouched(touched, key) is { Exists: true } metadata)
         {
             row = AddTouched(touched, key, metadata);
         }
@@ -219,6 +235,39 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         SetMetadata(row, RowMetadata.None);
         row.Value = default;
         return true;
+    }
+
+    /// <summary>Removes the rows of a range without visiting them, and returns their number.</summary>
+    public long Clear(string table, LargePart part)
+    {
+        var (touched, range) = (TableOf(table), part.Range);
+        if (
+            touched.Between(range.Start.Span, range.End.Span, descending: false).Any()
+            || touched.Cleared?.Exists(earlier => earlier.Overlaps(range)) == true
+        )
+        {
+            FailForClearedRow();
+            return 0;
+        }
+
+        var size = rows.SizeOf(table, range, part.Known, position.Revision);
+        if (size.Rows > 0)
+        {
+            DetachAll(touched.Name, range, size);
+            (touched.Cleared ??= []).Add(range);
+            (_cleared ??= []).Add(new BulkRemoval(touched.Name, range, size, _touched.Count));
+        }
+
+        return size.Rows;
+    }
+
+    /// <summary>Takes the stored rows of a range off their leases, which clearing alone does not do.</summary>
+    public void DetachAll(byte[] table, KeyRange range, TableSize size)
+    {
+        foreach (var (lease, row) in rows.LeasedRows(table, range, size.Rows))
+        {
+            Lists.Move(row, lease, to: 0);
+        }
     }
 
     /// <summary>
@@ -271,9 +320,14 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Fails the transaction, so that its changes are discarded. Only the first failure is reported.</summary>
     public void Fail(OperationFailure failure) => Failure ??= failure;
 
-    /// <summary>Whether a range ends at or before its start. An empty end means that it has no upper bound.</summary>
-    private static bool HasNoKeys(KeyRange range) =>
-        !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
+    // The history can't hold two changes of a row in one revision. A correct leader proposes no such transaction.
+    private void FailForClearedRow() => Fail(FailureKind.OutOfRange, "a row is both written and cleared");
+
+    private IEnumerable<KeyRange> Uncleared(string table, KeyRange range) =>
+        range.Without(TableOf(table).Cleared ?? []);
+
+    private RowMetadata FindUntouched(OverlayTable table, ReadOnlySpan<byte> key) =>
+        table.IsCleared(key) ? RowMetadata.None : rows.Find(table.Name, key);
 
     private static Row ToRow(IRowIterator stored, bool withValue) =>
         new(
@@ -301,6 +355,11 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     private OverlayRow Touch(string table, ReadOnlySpan<byte> key)
     {
         var touched = TableOf(table);
+        if (touched.IsCleared(key))
+        {
+            FailForClearedRow();
+        }
+
         return touched.Find(key) ?? AddTouched(touched, key, rows.Find(touched.Name, key));
     }
 

@@ -12,6 +12,22 @@ internal sealed class OverlayTable(byte[] name)
 
     public byte[] Name => name;
 
+    /// <summary>The ranges that the transaction has cleared, which have no touched rows; null for none.</summary>
+    public List<KeyRange>? Cleared { get; set; }
+
+    public bool IsCleared(ReadOnlySpan<byte> key)
+    {
+        for (var at = 0; at < Cleared?.Count; at++)
+        {
+            if (Cleared[at].Contains(key))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>A row; null when it was not touched.</summary>
     public OverlayRow? Find(ReadOnlySpan<byte> key) =>
         _rows is not null && _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row) ? row : null;

@@ -5,8 +5,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// from readers, until <see cref="Settlement"/> has moved them to the history. It is stored in
 /// <see cref="Family.Meta"/>:
 /// <code>
-/// key    = "cleared:", revision:u64 (big-endian)
-/// record = format:u8 (1), from, to, next, each length:u16 and a row's key with its table, bytes:i64
+/// key    = "cleared:", revision:u64 (big-endian), in format 2 also number:u8
+/// record = format:u8 (1 or 2), from, to, next, each length:u16 and a row's key with its table, bytes:i64
 /// </code>
 /// </summary>
 /// <param name="Revision">The revision that removed them.</param>
@@ -18,12 +18,18 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
 {
     private const byte Format = 1;
 
-    public byte[] Key => MetaRecords.ClearedKey(Revision);
+    // An older release would take such a range for its revision's first one, so it must reject the record.
+    private const byte FormatWithNumber = 2;
+
+    /// <summary>How many ranges the same revision has cleared before this one.</summary>
+    public byte Number { get; init; }
+
+    public byte[] Key => Number == 0 ? MetaRecords.ClearedKey(Revision) : [.. MetaRecords.ClearedKey(Revision), Number];
 
     public byte[] Write()
     {
         var writer = new ByteWriter();
-        writer.U8(Format);
+        writer.U8(Number == 0 ? Format : FormatWithNumber);
         foreach (var rowKey in (ReadOnlySpan<byte[]>)[From, To, Next])
         {
             writer.Key(rowKey);
@@ -36,13 +42,20 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
     public static ClearedRange Read(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
     {
         var reader = new SpanReader(record, "cleared range");
-        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        var format = reader.U8("format");
+        reader.Require(
+            format is Format or FormatWithNumber,
+            "format is unknown: a newer version wrote it, or it is damaged"
+        );
         var from = reader.Key("from").ToArray();
         var to = reader.Key("to").ToArray();
         var next = reader.Key("next").ToArray();
         var bytes = reader.I64("bytes");
         reader.Require(reader.AtEnd, "bytes follow");
-        return new ClearedRange(MetaRecords.RevisionOfCleared(key), from, to, next, bytes);
+        return new ClearedRange(MetaRecords.RevisionOfCleared(key), from, to, next, bytes)
+        {
+            Number = format == Format ? default : key[^1],
+        };
     }
 
     /// <summary>Whether this clearing removed the version of a row that was written at a revision.</summary>
@@ -112,6 +125,17 @@ internal sealed class ClearedRanges
 
     /// <summary>Whether one of the ranges was cleared by this revision.</summary>
     public bool Contains(long revision) => Array.Exists(_ranges, range => range.Revision == revision);
+
+    public byte CountOf(long revision) => checked((byte)_ranges.Count(range => range.Revision == revision));
+
+    /// <summary>Whether a range that was cleared after a revision overlaps these row keys.</summary>
+    public bool OverlapsAfter(long revision, byte[] from, byte[] to) =>
+        Array.Exists(
+            _ranges,
+            range => range.Revision > revision && new KeyRange(from, to).Overlaps(new(range.From, range.To))
+        );
+
+    public ClearedRange[] After(long revision) => Any ? Array.FindAll(_ranges, range => range.Revision > revision) : [];
 
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);
 

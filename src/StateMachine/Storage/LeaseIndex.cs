@@ -121,7 +121,8 @@ internal sealed class LeaseIndex
     }
 
     /// <summary>The rows of a range that are on leases, with their lease ids, ordered by lease.</summary>
-    public List<(long Lease, RowId Row)> InRange(ReadOnlySpan<byte> table, KeyRange range)
+    /// <returns>Null if all leases together have more than <paramref name="maxRows"/> rows.</returns>
+    public List<(long Lease, RowId Row)>? InRange(ReadOnlySpan<byte> table, KeyRange range, long maxRows)
     {
         if (!IsInUse)
         {
@@ -133,6 +134,11 @@ internal sealed class LeaseIndex
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
+                if (--maxRows < 0)
+                {
+                    return null;
+                }
+
                 if (IsIn(table, range, cursor.Key))
                 {
                     keys.Add(cursor.Key.ToArray());

@@ -18,16 +18,17 @@ internal sealed partial class RowChanges
     /// </summary>
     public TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision)
     {
-        // The entry has changed nothing yet, so a reader of the store can be used, which may save the scan.
-        if (revision == _stored.Revision)
+        // A reader of the store can save the scan, unless this entry has cleared some of the range.
+        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
+        if (!Cleared.OverlapsAfter(_stored.Revision, from, to))
         {
-            using var rows = new RowReader(
-                new ReadView(database, new AppliedPosition { Revision = revision }, Floor, Cleared)
-            );
-            return rows.SizeOf(table, range, maxRows: long.MaxValue, known);
+            using var rows = ReadStored();
+            var stored = rows.SizeOf(table, range, maxRows: long.MaxValue, known);
+            return revision == _stored.Revision || !range.HasKeys()
+                ? stored
+                : stored + PendingGrowth(rows, table, range);
         }
 
-        // This entry has earlier changes that no view has yet, so scan through the pending rows.
         var size = default(TableSize);
         using var iterator = Scan(Encoding.UTF8.GetBytes(table), range.Start.Span, range.End.Span, descending: false);
         while (iterator.Next())
@@ -51,25 +52,32 @@ internal sealed partial class RowChanges
 
         // Count the rows as they were before the entry, and correct that by the entry's own changes. If the
         // index can't tell, the count is null, and adding to it leaves it null.
-        var before = new AppliedPosition { Revision = _stored.Revision };
-        using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _stored.Revision), Cleared));
-        var count = rows.CountFromIndex(table, range, _stored.Revision);
-        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
-        var changed = new List<ReadOnlyMemory<byte>>();
-        _pending.AddKeysBetween(changed, from, to);
-        foreach (var key in changed)
-        {
-            var exists = _pending.TryGet(key.Span, out var row) && row.Metadata.Exists;
-            var existed = rows.Get(table, RowKey.KeyOf(key.Span), _stored.Revision) is not null;
-            count += (exists ? 1 : 0) - (existed ? 1 : 0);
-        }
-
-        return count;
+        using var rows = ReadStored();
+        return rows.CountFromIndex(table, range, _stored.Revision) + PendingGrowth(rows, table, range).Rows;
     }
 
-    /// <summary>The rows of a range that are on leases, with their lease ids.</summary>
-    public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range) =>
-        _leases.InRange(table, range);
+    /// <inheritdoc/>
+    public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range, long count)
+    {
+        // The index is ordered by lease, so all of it must be read. If it is larger than the range, read the range.
+        if (_leases.InRange(table, range, maxRows: count) is { } listed)
+        {
+            return listed;
+        }
+
+        var name = table.ToArray();
+        List<(long, RowId)> found = [];
+        using var iterator = Scan(table, range.Start.Span, range.End.Span, descending: false);
+        for (; count > 0 && iterator.Next(); count--)
+        {
+            if (iterator.Metadata.Lease > 0)
+            {
+                found.Add((iterator.Metadata.Lease, new RowId(name, iterator.Key.ToArray())));
+            }
+        }
+
+        return found;
+    }
 
     /// <summary>
     /// Clears a range of a known size. It stores only a record of the range, and touches none of its rows.
@@ -77,13 +85,15 @@ internal sealed partial class RowChanges
     public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision)
     {
         var (from, to) = RowKey.Range(table, range);
-        var removed = new ClearedRange(revision, from, to, Next: from, size.Bytes);
+        var removed = new ClearedRange(revision, from, to, Next: from, size.Bytes)
+        {
+            Number = Cleared.CountOf(revision),
+        };
         OnTableChanged(table, new TableSize(-size.Rows, -size.Bytes), revision);
         batch.Put(Family.Meta, removed.Key, removed.Write());
         // Older versions would show the hidden rows, so they must not open this store any more.
         UseNewestFormat();
         Cleared = Cleared.With(removed);
-        database.Gaps.OnCleared(from, to, revision);
         // The cache of written rows may have some of the range. Clearing it frees the found row's record too.
         _found.Release();
         _cache.Clear();
@@ -94,6 +104,36 @@ internal sealed partial class RowChanges
     {
         _stored = _stored with { Cleared = remaining };
         Cleared = remaining;
+    }
+
+    /// <summary>Reads the rows as they were before this entry.</summary>
+    private RowReader ReadStored()
+    {
+        var before = new AppliedPosition { Revision = _stored.Revision };
+        return new RowReader(new ReadView(database, before, Math.Min(Floor, _stored.Revision), _stored.Cleared));
+    }
+
+    /// <summary>How this entry's changes of single rows have changed the size of a range.</summary>
+    private TableSize PendingGrowth(RowReader stored, string table, KeyRange range)
+    {
+        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
+        var changed = new List<ReadOnlyMemory<byte>>();
+        _pending.AddKeysBetween(changed, from, to);
+        var growth = default(TableSize);
+        foreach (var key in changed)
+        {
+            if (_pending.TryGet(key.Span, out var row) && row.Metadata.Exists)
+            {
+                growth += TableSizes.Of(key.Span, row.Record.Span);
+            }
+
+            if (stored.Get(table, RowKey.KeyOf(key.Span), _stored.Revision) is { } before)
+            {
+                growth -= new TableSize(Rows: 1, before.Key.Length + before.Value.Length);
+            }
+        }
+
+        return growth;
     }
 
     /// <summary>

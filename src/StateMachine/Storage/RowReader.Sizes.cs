@@ -213,12 +213,13 @@ internal sealed partial class RowReader
 
                 // A clear (the removal of a whole range at once) does not list its rows, so the caller must count
                 // again.
-                if (iterator.Kind == ChangeOperation.Clear)
+                var isClear = iterator.Kind == ChangeOperation.Clear;
+                if (isClear && range.Overlaps(new KeyRange(iterator.Key.ToArray(), iterator.End.ToArray())))
                 {
                     return null;
                 }
 
-                if (!range.Contains(iterator.Key))
+                if (isClear || !range.Contains(iterator.Key))
                 {
                     continue;
                 }

@@ -105,6 +105,8 @@ internal sealed class BatchItem : Change
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => TransactionWrite.DeletesRange(_input);
 
+    public override bool HasWorkLimit => true;
+
     /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public override bool PutsOnLease => TransactionWrite.NamesLease(_input);
 
@@ -116,7 +118,10 @@ internal sealed class BatchItem : Change
     /// there. For any other item the result is empty, and the leader gets the request itself.
     /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
-        request.Node.WriteMemoryLimits.TransactionIfForwardable(request, PreparePlain()?.Transaction ?? default);
+        // Only the leader can spread the items over entries that each stay within the limit.
+        request.Node.Options.MaxWriteWork > 0
+            ? default
+            : request.Node.WriteMemoryLimits.TransactionIfForwardable(request, PreparePlain()?.Transaction ?? default);
 
     /// <summary>The path of the failed operation in the request body; null when it has none.</summary>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);

@@ -72,6 +72,24 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         return true;
     }
 
+    /// <summary>Marks the large ranges of a transaction for clearing, if the state version allows it.</summary>
+    internal static Plan InBulk(NodeServices node, Plan plan)
+    {
+        if (
+            plan.Rejection is not null
+            || !Writable.At(node.Consensus.StateVersion).LargeParts
+            || TransactionWork.Decode(plan.Transaction.Span) is not { } transaction
+        )
+        {
+            return plan;
+        }
+
+        using var rows = node.Store.Read();
+        return new RangePlanner(rows, (name, keys) => Measure(node.Store, name, keys)).Plan(transaction) is { } planned
+            ? Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryCodec.FormatOf(plan.Transaction.Span), planned))
+            : plan;
+    }
+
     /// <summary>Measures a range. Returns null when it is small enough for its rows to be removed one by one.</summary>
     internal static KnownSize? Measure(IStateMachine store, string table, KeyRange range)
     {

@@ -46,6 +46,8 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
 
     public override int? Part => IsStep ? null : 0;
 
+    public override bool HasWorkLimit => !IsStep;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? caller.Require(TableName, Range);
 

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <remarks>
 /// Deleting a large range row by row would delay all other writes. So a transaction that ends with such a delete may be
-/// proposed as a <see cref="Clearing"/>, an entry that removes the range at a fixed cost.
+/// proposed as a <see cref="Clearing"/>, which older members can apply too. <see cref="RangePlanner"/> covers the rest.
 /// </remarks>
 internal sealed class TransactionWrite(TransactionInput input) : Write
 {
@@ -25,6 +25,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
 
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => DeletesRange(input);
+
+    public override bool HasWorkLimit => true;
 
     public override int? Part => 0;
 
@@ -106,6 +108,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         if (
             transaction.Then is not [.. var first, Operation.DeleteRange last]
             || !first.All(operation => operation is Operation.Get or Operation.Range)
+            || (!transaction.Else.IsEmpty && Writable.At(request.Node.Consensus.StateVersion).LargeParts)
         )
         {
             return null;

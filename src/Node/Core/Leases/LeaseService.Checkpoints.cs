@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 
@@ -131,11 +130,13 @@ public sealed partial class LeaseService
     {
         using var limit = new CancellationTokenSource(ProposalTimeout, _time);
         using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Cancellation);
-        var response = await _consensus.ProposeAsync(Notes.Encode(checkpoint), Durability.Quorum, attempt.Token);
+
+        // The commit is enough, because the next leader applies its log before it reads deadlines.
+        var isCommitted = await _consensus.TryCommitAheadAsync(Notes.Encode(checkpoint), attempt.Token);
         lock (_gate)
         {
             // In an entry of a later term, the checkpoint has had no effect.
-            var isApplied = response is Proposal.Done && Leads(tenure);
+            var isApplied = isCommitted && Leads(tenure);
             tenure.Expiries.Conclude(checkpoint.Deadlines, isApplied);
             tenure.SignalCheckpoint();
             return isApplied;

@@ -32,6 +32,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     private readonly IConsensus _consensus;
     private readonly IStateMachine _store;
+    private readonly RenewalBarrier _barrier;
     private readonly TimeProvider _time;
     private readonly Action<StorageException> _fail;
     private readonly long _createdAt;
@@ -58,6 +59,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     {
         _consensus = consensus;
         _store = store;
+        _barrier = new RenewalBarrier(consensus, store);
         _time = time;
         _fail = fail ?? consensus.Fail;
         _createdAt = time.GetTimestamp();
@@ -98,7 +100,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     public async ValueTask<LeaseResponse[]> KeepAliveAsync(long[] ids, CancellationToken cancellation)
     {
         var from = Now;
-        if (await WaitForReadIndexAsync(cancellation) is not { } tenure)
+        if (await WaitForReadIndexAsync(renewed: ids, cancellation) is not { } tenure)
         {
             return Array.ConvertAll(ids, static LeaseResponse (_) => new LeaseResponse.NotLeader());
         }
@@ -126,7 +128,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     public async ValueTask<LeaseResponse> GetAsync(long id, CancellationToken cancellation)
     {
-        if (await WaitForReadIndexAsync(cancellation) is not { } tenure)
+        if (await WaitForReadIndexAsync(renewed: null, cancellation) is not { } tenure)
         {
             return new LeaseResponse.NotLeader();
         }
@@ -302,7 +304,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// Confirms this node's leadership with a round that starts after this call, and waits until the read index is
     /// applied. Null if this node does not lead, or the wait is cancelled.
     /// </summary>
-    private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
+    /// <param name="renewed">The leases of a renewal, which waits only if an entry may affect them.</param>
+    private async ValueTask<Tenure?> WaitForReadIndexAsync(long[]? renewed, CancellationToken cancellation)
     {
         if (await LoadedAsync(cancellation) is not { } tenure)
         {
@@ -317,7 +320,24 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 #endif
         try
         {
-            return await ReadBarrier.WaitAsync(_consensus, cancellation) is null ? null : tenure;
+            if (await _consensus.ConfirmLeadershipAsync(cancellation) is not { Index: var index })
+            {
+                return null;
+            }
+
+            if (renewed is not null && _store.Applied.Index < index)
+            {
+                // If one of the leases has to wait, the time of the others must not run out meanwhile.
+                lock (_gate)
+                {
+                    Array.ForEach(renewed, id => tenure.Expiries.KeepAlive(id, Now));
+                }
+
+                index = _barrier.IndexFor(renewed, index);
+            }
+
+            await _consensus.WaitForAppliedAsync(index, cancellation);
+            return tenure;
         }
         catch (OperationCanceledException)
         {

@@ -42,7 +42,7 @@ internal sealed class EtcdMethods
             )
         );
         var leases = new EtcdLeaseService(session, api.Store, api.WriteMemoryLimits, headers, proposals, reads);
-        var renewals = new LeaseRenewals(api, headers, reads);
+        var renewals = new LeaseRenewals(api, headers);
         AddLeases(leases, renewals);
         var claims = new Claims(api.Feeds, api.LongReads, session, api.Time, transactions, leases, renewals);
         AddLocks(new LockService(claims, rows));

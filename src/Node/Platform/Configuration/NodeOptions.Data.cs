@@ -22,6 +22,14 @@ public sealed partial record NodeOptions
     [NumberOption("idempotency-keys", 1, 10_000_000, "how many of the newest such outcomes are retained")]
     public int IdempotencyKeys { get; init; } = 2_000_000;
 
+    [NumberOption(
+        "max-write-work",
+        0,
+        1_000_000,
+        "reject a write that takes longer to apply than changing this many short rows; 0 for no limit"
+    )]
+    public int MaxWriteWork { get; init; }
+
     [TimeOption("max-clock-skew", "100ms", "24h", "how far clocks may differ")]
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 

@@ -16,8 +16,7 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// may cover only a prefix of the batch: if 9 is rejected, it has the TTLs of 7 and 8. A leader of an earlier release
 /// ignores MoreIds, and renews only 7. The follower then renews the rest one by one.
 /// </remarks>
-/// <param name="reads">Waits until this node's rows are current.</param>
-internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdReads reads)
+internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
 {
     private const int MaxBatch = 4096;
 
@@ -82,7 +81,11 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
         }
 
         // Each batch is a request (step) with its own timeout.
-        return call.StepAsync(step => RenewPermittedAsync(step, ids));
+        return call.StepAsync(step =>
+        {
+            step.ForwardAs(_method, new LeaseKeepAliveRequest { ID = ids[0], MoreIds = { ids.Skip(1) } });
+            return LeaderCalls.RunOnLeaderAsync(step, () => RenewPermittedAsync(step, ids));
+        });
     }
 
     // Without a request and an error, the client has ended the stream.
@@ -204,11 +207,11 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
 
     private async ValueTask<Reply> RenewPermittedAsync(EtcdCall step, IReadOnlyList<long> ids)
     {
-        // A caller that is limited to some rows must not keep other rows alive through their lease. A lagging node may
-        // not have the rows of a lease yet, so it catches up first.
-        if (step.Caller is { HasScopesOrRoles: true } && await reads.ConfirmAsync(step) is { } unconfirmed)
+        // A caller that is limited to some rows must not keep other rows alive through their lease. Only a leader that
+        // has loaded the leases is sure to have those rows, without waiting for the entry that is being applied.
+        if (!await api.Leases.LeadsAsync(step.Deadline.Token))
         {
-            return unconfirmed;
+            return LeaderCalls.ForwardToLeader;
         }
 
         // Renew the leases up to the first one that the caller may not use. If that is the very first, reject the call.
@@ -217,13 +220,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers, EtcdR
         [
             .. ids.TakeWhile(id => (denied = RequestAccess.CheckLeaseUse(step, LeaseUse.Renew, id)) is null),
         ];
-        if (permitted is not [var first, .. var more])
-        {
-            return EtcdRejections.Of(denied!);
-        }
-
-        step.ForwardAs(_method, new LeaseKeepAliveRequest { ID = first, MoreIds = { more } });
-        return await LeaderCalls.RunOnLeaderAsync(step, () => RenewOnLeaderAsync(step, permitted));
+        return permitted.Length == 0 ? EtcdRejections.Of(denied!) : await RenewOnLeaderAsync(step, permitted);
     }
 
     private async ValueTask<Reply> RenewOnLeaderAsync(EtcdCall step, long[] ids)

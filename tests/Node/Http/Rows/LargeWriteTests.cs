@@ -1,0 +1,87 @@
+using RaftCluster.StateMachine;
+using static RaftCluster.Tests.StateMachine.Entries;
+
+namespace RaftCluster.Tests.Node.Http.Rows;
+
+/// <summary>A large write is made cheap, or <c>--max-write-work</c> rejects it.</summary>
+public sealed class LargeWriteTests
+{
+    private const string DeleteAll = """{"op":"deleteRange","prefix":"a"}""";
+    private const string PutOne = """{"op":"put","key":"a0010","value":"new"}""";
+
+    [Theory]
+    [InlineData("/v1/txn", $$"""{"then":[{{DeleteAll}},{{PutOne}}]}""", "a0010", 413)]
+    [InlineData(
+        "/v1/txn",
+        $$"""{"if":[{"key":"b","exists":true}],"then":[],"else":[{{DeleteAll}},{{PutOne}}]}""",
+        "a0010",
+        413
+    )]
+    [InlineData("/v1/batch", $$"""{"items":[{"then":[{{DeleteAll}},{{PutOne}}]}]}""", "a0010", 200)]
+    [InlineData(
+        "/v3/kv/txn",
+        """{"success":[{"request_delete_range":{"key":"YQ==","range_end":"Yg=="}},{"request_put":{"key":"Yg=="}}]}""",
+        "b",
+        429
+    )]
+    public async Task Range_beside_a_put_is_cleared_from_state_version_9(
+        string path,
+        string body,
+        string left,
+        int statusBefore
+    )
+    {
+        await using var node = await StartAsync();
+        node.Consensus.Do([.. Enumerable.Range(0, 1_200).Select(static at => Put($"a{at:d4}"))]);
+        node.Consensus.StateVersion = 8;
+        var rejected = await node.SendAsync("POST", path, body);
+        Assert.Contains("--max-write-work 100", rejected.Text, StringComparison.Ordinal);
+        Assert.Equal(statusBefore, rejected.Status);
+        node.Consensus.StateVersion = 9;
+
+        var done = await node.SendAsync("POST", path, body);
+
+        Assert.Matches("\"deleted\": ?\"?1200", done.Text);
+        Assert.Equal([left], node.Store.Keys(KeyRange.All));
+        Assert.False(node.Store.IsSettled);
+    }
+
+    [Fact]
+    public async Task Patches_of_long_rows_pass_alone_or_in_a_batch_but_not_together()
+    {
+        await using var node = await StartAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        var value = $$"""{"text":"{{new string('x', 40_000)}}"}""";
+        node.Consensus.Do(Put("a", value, table: "t"), Put("b", value, table: "t"));
+        var before = node.Store.Applied.Revision;
+
+        var together = await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{Patch("a")}},{{Patch("b")}}]}""");
+        Assert.Equal((413, before), (together.Status, node.Store.Applied.Revision));
+
+        await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{Patch("a")}}]}""");
+        await node.SendAsync("POST", "/v1/batch", $$"""{"items":[{{Patch("a")}},{{Patch("b")}}]}""");
+        Assert.Equal(before + 3, node.Store.Applied.Revision);
+
+        static string Patch(string key) => $$"""{"op":"patch","table":"t","value":{"n":1},"key":"{{key}}"}""";
+    }
+
+    [Fact]
+    public async Task Lease_beyond_the_limit_takes_no_new_rows_and_can_be_revoked()
+    {
+        await using var node = await StartAsync();
+        var puts = Enumerable
+            .Range(0, 200)
+            .Select(static at => new Operation.Put("kv", Bytes($"{at}"), default, null, new(1, 0)));
+        node.Consensus.Apply(
+            EntryCodec.EncodeTransaction(Transaction.Of([new Operation.GrantLease(86_400_000, null), .. puts]))
+        );
+
+        Assert.Equal(413, (await node.SendAsync("PUT", "/v1/kv/new?lease=1", "v")).Status);
+        Assert.Equal(200, (await node.SendAsync("PUT", "/v1/kv/7?lease=1", "v")).Status);
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/leases/1")).Status);
+        Assert.Empty(node.Store.Keys(KeyRange.All));
+    }
+
+    private static Task<TestNode> StartAsync() =>
+        TestNode.LeaderAsync(static options => options with { MaxWriteWork = 100 });
+}
