@@ -38,22 +38,23 @@ public interface IRowReader : IDisposable
 
     /// <summary>
     /// The same for a list. It leaves out the rows that <paramref name="skips"/> names, without copying them. It may
-    /// jump over removed rows, so its cost says nothing about that of applying a transaction.
+    /// also leave out stale index entries, so applying an entry must not use it.
     /// </summary>
     IEnumerable<Row> List(string table, KeyRange range, long revision, bool descending, RowPredicate? skips = null) =>
         Range(table, range, revision, descending).Where(row => skips?.Invoke(row.Key.Span, row.Value.Span) != true);
 
     /// <summary>
-    /// Whether a large range delete after <paramref name="since"/> is known to have covered a key by a revision. It
-    /// reads no row, and false proves nothing: the store forgets such a delete once it has moved the rows.
+    /// Whether the large range delete at <paramref name="clearedAt"/>, or an earlier one, is known to have covered a
+    /// key after <paramref name="since"/>. It reads no row, and false proves nothing.
     /// </summary>
-    bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long revision) => false;
+    bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long clearedAt) => false;
 
     /// <summary>
     /// Reports that all entries in a range of an index's table were stale at a revision. <see cref="List"/> may then
     /// leave them out until they are written again. <see cref="Range"/> still returns them.
     /// </summary>
-    void MarkStale(string table, KeyRange entries, long revision) { }
+    /// <param name="isPast">Whether the revision was already old when the read began.</param>
+    void MarkStale(string table, KeyRange entries, long count, long revision, bool isPast) { }
 
     /// <summary>Counts the rows of a range as they stood at a revision, one by one.</summary>
     long Count(string table, KeyRange range, long revision);

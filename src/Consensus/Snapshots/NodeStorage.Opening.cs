@@ -54,6 +54,7 @@ public sealed partial class NodeStorage
             // Both steps delete files, so they come after all checks.
             folders.CleanRows();
             rows = OnRows(static folder => RowStore.Open(folder), folders.Current, mayRebuild);
+            applied = OnRows(_ => ReplayAccessChanges(rows, log), folders.Current, mayRebuild);
 
             configurations.DropCancelled(log, applied.Term);
             if (folders.Pointer.HasOwnLog)
@@ -88,6 +89,21 @@ public sealed partial class NodeStorage
 
             throw;
         }
+    }
+
+    /// <summary>
+    /// Applies the log up to the last change of a token that a crash has taken from the rows. This node has applied
+    /// that entry before, so it needs no leader to know that it is committed.
+    /// </summary>
+    private static AppliedPosition ReplayAccessChanges(RowStore rows, SegmentedLog log)
+    {
+        var last = rows.LastAccessChange;
+        if (rows.LacksAccessChanges && log.TermAt(last.Index) == last.Term)
+        {
+            RowReplay.Apply(rows, log, last.Index);
+        }
+
+        return rows.Applied;
     }
 
     /// <summary>

@@ -40,6 +40,7 @@ internal static class RowReplay
 
             // The new rows must reach as far as the old ones did, or the node could accept a revoked token.
             var applied = Math.Max(new CommitMarker(LocalDisk.Instance, data).Read(log), IndexOf(folders.Current));
+            applied = Math.Max(applied, AccessJournal.LastIndexIn(folders.Current));
             if (log.FirstIndex > 1 || folders.Pointer.Index > 0 || applied == 0 || applied > log.LastIndex)
             {
                 return false;

@@ -38,7 +38,7 @@ internal static unsafe class ProcessTuning
         HeapLimit.Apply();
 
         // Reading the limit on open files raises it to the hard limit.
-        _ = OpenFiles.Limit;
+        StateMachine.Storage.RowStoreOptions.FilesOfProcess = (int)OpenFiles.Limit;
 
         // One extra thread, because on a follower the pool thread that receives entries also writes them, and waits for
         // the disk.

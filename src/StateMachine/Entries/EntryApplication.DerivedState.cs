@@ -20,6 +20,7 @@ internal sealed partial class EntryApplication
 
     private readonly SharedTables _shared = new();
     private readonly List<LeaseEvent> _leaseEvents = [];
+    private readonly List<Operation> _accessChanges = [];
 
     // Counts the changes to the layouts of placed tables.
     private long _placementChanges;
@@ -37,11 +38,8 @@ internal sealed partial class EntryApplication
     /// </summary>
     public long LeaderlessChanges => _quotas.LeaderlessChanges + _placementChanges;
 
-    /// <summary>
-    /// Counts the writes and deletes of tokens, roles and issuers. The store watches it to tell when cached tokens are
-    /// outdated.
-    /// </summary>
-    public long TokenChanges { get; private set; }
+    /// <summary>The last entry's writes and deletes of tokens, roles and issuers, in order.</summary>
+    public IReadOnlyList<Operation> AccessChanges => _accessChanges;
 
     /// <summary>Whether any shared table gives its rows a home: the one site that may write them.</summary>
     public bool HasHomes => _shared.HasHomes;
@@ -119,7 +117,11 @@ internal sealed partial class EntryApplication
                 Volatile.Write(ref _linksRevision, revision);
                 break;
             case SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers:
-                TokenChanges++;
+                _accessChanges.Add(
+                    row.Metadata.Exists
+                        ? new Operation.Put(Names.Of(row.Id.Table), row.Id.Key, row.Value.ToArray(), row.ContentType)
+                        : new Operation.Delete(Names.Of(row.Id.Table), row.Id.Key)
+                );
                 break;
             case SystemTables.Indexes:
                 _indexed.OnChanged(row.Id.Key, row.Value.Span, revision);

@@ -48,6 +48,12 @@ public interface IStateMachine : IDisposable
     long AccessIndex => Applied.Index;
 
     /// <summary>
+    /// Whether the rows lack a change of a token, role or issuer that this node applied before it crashed and lost its
+    /// log. They must then identify no caller. Safe from any thread.
+    /// </summary>
+    bool LacksAccessChanges => false;
+
+    /// <summary>
     /// The log index that a backup must reach to be current. Only checkpoints of leases follow it, which a restore
     /// discards. It increases before readers can see the entry. Safe from any thread.
     /// </summary>

@@ -115,7 +115,7 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     /// <summary>The row that an entry names; null if it is gone. It may have other values by now.</summary>
     /// <remarks>A row that returns after a range delete rewrites its entry, so an older one needs no lookup.</remarks>
     public Row? RowOf(Row entry, IRowReader rows, string table, long revision) =>
-        StaleAt > 0 && rows.WasCleared(table, entry.Value.Span, since: entry.Revision, revision)
+        StaleAt > 0 && rows.WasCleared(table, entry.Value.Span, since: entry.Revision, StaleAt)
             ? null
             : rows.Get(table, entry.Value.Span, revision);
 

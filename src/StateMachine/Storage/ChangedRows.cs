@@ -12,6 +12,10 @@ internal sealed class ChangedRows : IPastRows
     /// <summary>With more changes than this, the history is scanned instead.</summary>
     private const int MaxChanges = 16_384;
 
+    private static readonly Comparer<ReadOnlyMemory<byte>> _keyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (left, right) => left.Span.SequenceCompareTo(right.Span)
+    );
+
     private readonly HistoryLookup _history;
 
     // The keys of the changed rows, with their table, in the order of the scan.
@@ -20,34 +24,47 @@ internal sealed class ChangedRows : IPastRows
     private readonly bool _descending;
     private int _index = -1;
 
-    private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending)
-    {
-        _history = history;
-        _rowKeys = rowKeys;
-        _revision = revision;
-        _descending = descending;
-    }
-
-    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKeys[_index].Span);
-
-    public ReadOnlySpan<byte> Value => _history.Value;
-
-    /// <summary>
-    /// Opens the iterator; null if too much has changed since the revision, or if part of the range was cleared. The
-    /// caller then scans the history instead.
-    /// </summary>
-    /// <param name="from">The first row key, which is a key with its table in front.</param>
-    /// <param name="to">The exclusive end, as a row key.</param>
-    /// <param name="revision">The revision whose versions are wanted.</param>
-    public static ChangedRows? TryOpen(
+    /// <summary>Opens the iterator on a part of the result of <see cref="TryFindKeys"/>.</summary>
+    public ChangedRows(
         ReadView view,
-        ReadOnlySpan<byte> from,
-        ReadOnlySpan<byte> to,
+        List<ReadOnlyMemory<byte>> rowKeys,
+        byte[] from,
+        byte[] to,
         long revision,
         bool descending
     )
     {
-        if (view.Position.Revision - revision > MaxChanges)
+        _history = new HistoryLookup(view, end: HistoryKey.Bounds(from, to).To);
+        _rowKeys = rowKeys[IndexOf(from)..IndexOf(to)];
+        _revision = revision;
+        _descending = descending;
+        if (descending)
+        {
+            _rowKeys.Reverse();
+        }
+
+        int IndexOf(byte[] bound) => rowKeys.BinarySearch(bound, _keyOrder) is var at && at < 0 ? ~at : at;
+    }
+
+    public ReadOnlySpan<byte> StoredKey => _rowKeys[_index].Span;
+
+    public ReadOnlySpan<byte> Value => _history.Value;
+
+    /// <summary>
+    /// Finds the keys of the changed rows, in order; null if too much has changed since the revision, or if part of the
+    /// range was cleared. The caller then scans the history instead.
+    /// </summary>
+    /// <param name="from">The first row key, which is a key with its table in front.</param>
+    /// <param name="to">The exclusive end, as a row key.</param>
+    /// <param name="revision">The revision whose versions are wanted.</param>
+    public static List<ReadOnlyMemory<byte>>? TryFindKeys(
+        ReadView view,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        long revision
+    )
+    {
+        if (view.Position.Revision - revision > MaxChanges || revision < view.Database.RecentFrom)
         {
             return null;
         }
@@ -59,14 +76,8 @@ internal sealed class ChangedRows : IPastRows
         }
 
         var rowKeys = new List<ReadOnlyMemory<byte>>(found);
-        rowKeys.Sort(static (left, right) => left.Span.SequenceCompareTo(right.Span));
-        if (descending)
-        {
-            rowKeys.Reverse();
-        }
-
-        var history = new HistoryLookup(view, end: HistoryKey.Bounds(from, to).To);
-        return new ChangedRows(history, rowKeys, revision, descending);
+        rowKeys.Sort(_keyOrder);
+        return rowKeys;
     }
 
     /// <summary>
@@ -125,6 +136,7 @@ internal sealed class ChangedRows : IPastRows
             changesLeft -= (int)Math.Min(changes.Count, MaxChanges + 1);
             if (changesLeft < 0)
             {
+                view.Database.RecentFrom = revision + 1;
                 return false;
             }
 

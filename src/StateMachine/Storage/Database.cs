@@ -78,6 +78,9 @@ internal sealed unsafe partial class Database
 
     public RowGaps Gaps { get; } = new();
 
+    /// <summary>Revisions before this one are known to be too old for <see cref="ChangedRows"/>. Only a hint.</summary>
+    public long RecentFrom { get; set; }
+
     public SpaceLimit Space { get; }
 
     public CompactionDebt Debt { get; }
@@ -116,6 +119,17 @@ internal sealed unsafe partial class Database
 
     private static Database OpenRocks(string folder, RowStoreOptions options, OpenMode mode)
     {
+        // Otherwise a store with more files than the process may open could not even start to merge them.
+        var maxFiles = RowStoreOptions.FilesOfProcess / 2;
+        if (
+            options.MaximumOpenFiles < 0
+            && Directory.Exists(folder)
+            && Directory.GetFiles(folder, "*.sst").Length > maxFiles
+        )
+        {
+            options = options with { MaximumOpenFiles = maxFiles };
+        }
+
         // RocksDB copies these options or keeps its own reference, so they can be disposed after opening.
         using var tuning = new DatabaseTuning(options, mode);
         SpaceLimit? space = new(folder);
@@ -352,6 +366,9 @@ internal sealed unsafe partial class Database
             throw StorageFailure.From(Folder, RocksException.From(error));
         }
     }
+
+    public static Family FamilyOf(string storedName) =>
+        Enum.GetValues<Family>().First(family => StoredNameOf(family) == storedName);
 
     // Column families are named in lower case on disk.
     private static string NameOf(Family family) => family.ToString().ToLowerInvariant();

@@ -8,14 +8,16 @@ internal sealed class EntryRowIterator : IRowIterator
 {
     private readonly PendingRows _pending;
 
-    // Ranges that were removed at once. Their rows are still stored, and must be skipped.
+    // Ranges that were removed at once. They may hide rows that the entry has written before.
     private readonly ClearedRanges _cleared;
     private readonly bool _descending;
 
-    // Over the stored rows; null if the range is empty.
-    private readonly Cursor? _cursor;
+    // The rows from before the entry.
+    private readonly ReadView _stored;
+    private readonly RowCursor _cursor;
     private readonly List<ReadOnlyMemory<byte>> _pendingKeys = [];
     private bool _started;
+    private bool _disposed;
 
     // The positions in the two sources: whether the cursor is on a row, and the index into _pendingKeys.
     private bool _hasStored;
@@ -26,15 +28,15 @@ internal sealed class EntryRowIterator : IRowIterator
     private PendingRow _pendingRow;
 
     /// <summary>Opens the iterator.</summary>
-    /// <param name="database">The database, which must stay open meanwhile.</param>
+    /// <param name="stored">The rows from before the entry. The iterator releases this view.</param>
     /// <param name="pending">
     /// The entry's changes. The entry may continue to change rows that the iterator has passed.
     /// </param>
-    /// <param name="cleared">The cleared ranges, whose rows are skipped.</param>
+    /// <param name="cleared">The cleared ranges, including the entry's own.</param>
     /// <param name="start">The first key; empty for the first of the table.</param>
     /// <param name="end">The exclusive end; empty for no bound.</param>
     public EntryRowIterator(
-        Database database,
+        ReadView stored,
         PendingRows pending,
         ClearedRanges cleared,
         ReadOnlySpan<byte> table,
@@ -46,36 +48,20 @@ internal sealed class EntryRowIterator : IRowIterator
         _pending = pending;
         _cleared = cleared;
         _descending = descending;
-        if (!end.IsEmpty && start.SequenceCompareTo(end) >= 0)
+        _stored = stored;
+        var (from, to) = RowKey.Range(table, new KeyRange(start.ToArray(), end.ToArray()));
+        if (RowGap.IsBefore(from, to))
         {
-            return;
+            pending.AddKeysBetween(_pendingKeys, from, to);
         }
 
-        // Prefix both bounds with the table. A key of the usual length fits on the stack.
-        var from =
-            start.Length <= FieldLimits.MaximumKeyLength
-                ? stackalloc byte[RowKey.UsualLength]
-                : new byte[RowKey.UsualLength + start.Length];
-        from = from[..RowKey.Write(from, table, start)];
-        var to =
-            end.Length <= FieldLimits.MaximumKeyLength
-                ? stackalloc byte[RowKey.UsualLength]
-                : new byte[RowKey.UsualLength + end.Length];
-        to = to[..RowKey.Write(to, table, end)];
-        if (end.IsEmpty)
-        {
-            // There is no bound, so end at the first key after all of the table's.
-            RowKey.MakeSuccessor(to);
-        }
-
-        pending.AddKeysBetween(_pendingKeys, from, to);
         if (descending)
         {
             _pendingKeys.Reverse();
         }
 
-        // The snapshot 0 reads the newest state.
-        _cursor = new Cursor(database, Family.Rows, snapshot: 0, from, to);
+        var revision = stored.Position.Revision;
+        _cursor = new RowCursor(stored, from, to, revision, descending) { Hidden = cleared.After(revision) };
     }
 
     public ReadOnlySpan<byte> Key => RowKey.KeyOf(StoredKey);
@@ -87,19 +73,14 @@ internal sealed class EntryRowIterator : IRowIterator
     public ReadOnlySpan<byte> Value => RowRecord.Read(Record).Value;
 
     /// <summary>The row's key with its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> StoredKey => _onPending ? _pendingKeys[_pendingIndex].Span : _cursor!.Key;
+    public ReadOnlySpan<byte> StoredKey => _onPending ? _pendingKeys[_pendingIndex].Span : _cursor.StoredKey;
 
     /// <summary>The row's record; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Record => _onPending ? _pendingRow.Record.Span : _cursor!.Value;
+    public ReadOnlySpan<byte> Record => _onPending ? _pendingRow.Record.Span : _cursor.StoredRecord;
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
     {
-        if (_cursor is null)
-        {
-            return false;
-        }
-
         if (_started)
         {
             MoveCurrentSource();
@@ -107,7 +88,7 @@ internal sealed class EntryRowIterator : IRowIterator
         else
         {
             _started = true;
-            _hasStored = _descending ? _cursor.Last() : _cursor.First();
+            _hasStored = _cursor.Next();
         }
 
         while (_hasStored || _pendingIndex < _pendingKeys.Count)
@@ -117,11 +98,10 @@ internal sealed class EntryRowIterator : IRowIterator
             // The entry has changed this stored row, so skip the stored version.
             if (order == 0)
             {
-                _hasStored = MoveStored();
+                _hasStored = _cursor.Next();
             }
 
-            var exists = _onPending ? TryLoadPendingRow() : !IsStoredRowCleared();
-            if (exists)
+            if (!_onPending || TryLoadPendingRow())
             {
                 return true;
             }
@@ -132,20 +112,23 @@ internal sealed class EntryRowIterator : IRowIterator
         return false;
     }
 
-    public void Dispose() => _cursor?.Dispose();
+    public void Dispose()
+    {
+        if (!_disposed)
+        {
+            _disposed = true;
+            _cursor.Dispose();
+            _stored.Leave();
+        }
+    }
 
     /// <summary>Loads the pending row; false if the entry has removed it, singly or with a range.</summary>
     private bool TryLoadPendingRow()
     {
         var rowKey = _pendingKeys[_pendingIndex].Span;
         Invariant.Holds(_pending.TryGet(rowKey, out _pendingRow), "a listed row is pending");
-        return _pendingRow.Metadata.Exists && !IsCleared(rowKey, _pendingRow.Metadata.Revision);
+        return _pendingRow.Metadata.Exists && _cleared.RevisionOf(rowKey, _pendingRow.Metadata.Revision) == 0;
     }
-
-    private bool IsStoredRowCleared() => _cleared.Any && IsCleared(_cursor!.Key, RowRecord.RevisionOf(_cursor.Value));
-
-    /// <summary>Whether a range with this row was cleared after the revision that wrote the row.</summary>
-    private bool IsCleared(ReadOnlySpan<byte> rowKey, long written) => _cleared.RevisionOf(rowKey, written) > 0;
 
     /// <summary>Advances the source that supplied the current row.</summary>
     private void MoveCurrentSource()
@@ -156,11 +139,9 @@ internal sealed class EntryRowIterator : IRowIterator
         }
         else
         {
-            _hasStored = MoveStored();
+            _hasStored = _cursor.Next();
         }
     }
-
-    private bool MoveStored() => _descending ? _cursor!.Previous() : _cursor!.Next();
 
     /// <summary>
     /// Negative if the stored row comes first, 0 if the entry has changed it, and positive if a changed row comes
@@ -175,6 +156,6 @@ internal sealed class EntryRowIterator : IRowIterator
 
         return _pendingIndex == _pendingKeys.Count
             ? -1
-            : _cursor!.Key.SequenceCompareTo(_pendingKeys[_pendingIndex].Span) * (_descending ? -1 : 1);
+            : _cursor.StoredKey.SequenceCompareTo(_pendingKeys[_pendingIndex].Span) * (_descending ? -1 : 1);
     }
 }

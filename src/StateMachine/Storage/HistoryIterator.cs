@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
@@ -28,12 +30,16 @@ internal sealed class HistoryIterator : IPastRows
 
     private bool _started;
     private bool _isCursorValid;
+    private bool _isInGroup;
 
-    // Whether the cursor is still in the group of the row that was returned last.
+    // Whether the cursor may still be in the group of the row that was returned last.
     private bool _isOnReturnedRow;
 
-    // Whether the current row's version comes from _lookup. Otherwise the cursor is on it.
+    // Whether the current row's version comes from _lookup.
     private bool _isLookedUp;
+
+    // A descending scan knows that a version is the right one only when it has passed it, so it keeps a copy.
+    private readonly ArrayBufferWriter<byte> _passed = new();
 
     /// <summary>Opens the iterator.</summary>
     /// <param name="from">The first row key.</param>
@@ -53,11 +59,13 @@ internal sealed class HistoryIterator : IPastRows
         _lookup = new HistoryLookup(view, upper);
     }
 
-    /// <summary>The row's key, without its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKey.AsSpan(0, _rowKeyLength));
+    public ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
 
-    /// <summary>The version's record; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Value => _isLookedUp ? _lookup.Value : _cursor.Value;
+    public ReadOnlySpan<byte> Value => _isLookedUp ? _lookup.Value : SteppedValue;
+
+    public long SkippedRows { get; private set; }
+
+    private ReadOnlySpan<byte> SteppedValue => _descending ? _passed.WrittenSpan : _cursor.Value;
 
     private ReadOnlySpan<byte> Group => _group.AsSpan(0, _groupLength);
 
@@ -102,6 +110,7 @@ internal sealed class HistoryIterator : IPastRows
                 return true;
             }
 
+            SkippedRows++;
             _isCursorValid = LeaveGroup();
         }
 
@@ -127,6 +136,7 @@ internal sealed class HistoryIterator : IPastRows
         RowKey.EnsureCapacity(ref _group, group.Length + HistoryKey.RevisionLength);
         group.CopyTo(_group);
         _groupLength = group.Length;
+        _isInGroup = true;
     }
 
     /// <summary>
@@ -134,22 +144,69 @@ internal sealed class HistoryIterator : IPastRows
     /// </summary>
     private bool FindVersion()
     {
-        // The cursor is on the version at which it has entered the group. That often decides without a lookup:
-        // - Ascending, it is the newest. If that is not after the revision, it is the result, or shows as a tombstone
-        //   that the row was gone by then.
-        // - Descending, it is the oldest. If the row was created after the revision, it did not exist yet.
-        var entered = RowRecord.Read(_cursor.Value);
-        _isLookedUp = _descending || entered.Metadata.Revision > _revision;
-        var wasCreatedLater = _descending && entered.Metadata.Created > _revision;
-        var wasRemovedEarlier = !_isLookedUp && entered.IsTombstone;
-        if (wasCreatedLater || wasRemovedEarlier)
+        var exists = _descending ? StepFromOldest() : StepFromNewest();
+        if (exists == false)
         {
             return false;
         }
 
         // The lookup is told that the row has no current version, because the caller handles the rows that have one.
         DecodeRowKey();
-        return !_isLookedUp || _lookup.FindAt(_rowKey.AsSpan(0, _rowKeyLength), current: RowMetadata.None, _revision);
+        _isLookedUp = exists is null;
+        return exists ?? _lookup.FindAt(StoredKey, current: RowMetadata.None, _revision);
+    }
+
+    /// <summary>Steps to the version, and returns whether the row existed; null if that takes a lookup.</summary>
+    private bool? StepFromNewest()
+    {
+        var mayBeInFormer = false;
+        for (var step = 0; step < StepsBeforeSeek; step++)
+        {
+            var record = RowRecord.Read(_cursor.Value);
+            if (record.Metadata.Revision <= _revision)
+            {
+                return mayBeInFormer ? null : !record.IsTombstone;
+            }
+
+            mayBeInFormer = HistoryLookup.HasPredecessor(record.Metadata, _revision);
+            if (!StepInGroup())
+            {
+                return mayBeInFormer ? null : false;
+            }
+        }
+
+        return null;
+    }
+
+    /// <inheritdoc cref="StepFromNewest"/>
+    private bool? StepFromOldest()
+    {
+        var exists = false;
+        for (var step = 0; step < StepsBeforeSeek; step++)
+        {
+            var record = RowRecord.Read(_cursor.Value);
+            if (record.Metadata.Revision > _revision)
+            {
+                return HistoryLookup.HasPredecessor(record.Metadata, _revision) ? null : exists;
+            }
+
+            exists = !record.IsTombstone;
+            _passed.ResetWrittenCount();
+            _passed.Write(_cursor.Value);
+            if (!StepInGroup())
+            {
+                return exists;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Moves the cursor by one version, and returns whether it is still in the group.</summary>
+    private bool StepInGroup()
+    {
+        _isCursorValid = _descending ? _cursor.Previous() : _cursor.Next();
+        return _isInGroup = _isCursorValid && HistoryKey.GroupOf(_cursor.Key).SequenceEqual(Group);
     }
 
     /// <summary>Decodes the group into a row key. Both begin with the table's length (one byte) and name.</summary>
@@ -164,23 +221,18 @@ internal sealed class HistoryIterator : IPastRows
     /// <summary>Moves the cursor to the next row in the scan's direction; false if there is none.</summary>
     private bool LeaveGroup()
     {
+        for (var step = 0; step < StepsBeforeSeek; step++)
+        {
+            if (!_isInGroup || !StepInGroup())
+            {
+                return _isCursorValid;
+            }
+        }
+
         if (_descending)
         {
             // The bare group is not a stored key, and sorts before all its versions. So this lands on the previous row.
             return _cursor.AtOrBefore(Group);
-        }
-
-        for (var step = 0; step < StepsBeforeSeek; step++)
-        {
-            if (!_cursor.Next())
-            {
-                return false;
-            }
-
-            if (!IsInGroup())
-            {
-                return true;
-            }
         }
 
         // A group ends in 0x00 0x00, and 0x00 0x01 never occurs in a key, so this seeks to just after the group.
@@ -189,6 +241,4 @@ internal sealed class HistoryIterator : IPastRows
         _group[_groupLength - 1] = 0;
         return isValid;
     }
-
-    private bool IsInGroup() => HistoryKey.GroupOf(_cursor.Key).SequenceEqual(Group);
 }

@@ -59,6 +59,10 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
             && !RowRecord.Read(HistoryCursor.Value).IsTombstone;
     }
 
+    /// <summary>Whether a version has replaced another one, in a row that existed at a revision.</summary>
+    public static bool HasPredecessor(in RowMetadata version, long revision) =>
+        version.Version > 1 && version.Created <= revision;
+
     /// <summary>Finds the superseded version that a revision wrote.</summary>
     public bool FindWritten(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision) =>
         TryGet(Family.History, HistoryKeyOf(rowKey, revision)) || FindFormer(rowKey, current, revision);
@@ -111,9 +115,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     {
         for (var stepsLeft = maxSteps; stepsLeft > 0; stepsLeft--)
         {
-            // Version 1 has no predecessor, and a row that was created after the revision did not exist then.
-            var hasEarlierVersion = version.Version > 1 && version.Created <= revision;
-            if (!hasEarlierVersion || !TryGetFormer(rowKey, version.Revision))
+            if (!HasPredecessor(version, revision) || !TryGetFormer(rowKey, version.Revision))
             {
                 return false;
             }

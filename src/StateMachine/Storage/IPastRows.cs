@@ -6,11 +6,14 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal interface IPastRows : IDisposable
 {
-    /// <summary>The row's key, without its table; valid until the next move.</summary>
-    ReadOnlySpan<byte> Key { get; }
+    /// <summary>The row's key, with its table; valid until the next move.</summary>
+    ReadOnlySpan<byte> StoredKey { get; }
 
     /// <summary>The version's record; valid until the next move.</summary>
     ReadOnlySpan<byte> Value { get; }
+
+    /// <summary>How many rows it has passed without returning them.</summary>
+    long SkippedRows => 0;
 
     /// <summary>
     /// Moves to the next row that existed at the revision and comes before the bound. The bound's own old versions are

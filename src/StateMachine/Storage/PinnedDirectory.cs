@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -76,6 +77,16 @@ public sealed partial class PinnedDirectory : IDisposable
         {
             using var created = OpenSource();
             _ = Checked(Duplicate(created, _handle, CloseOnExec));
+        }
+    }
+
+    /// <summary>Makes the names of its files durable, where the directory is pinned.</summary>
+    /// <exception cref="IOException">The disk failed.</exception>
+    internal void Sync()
+    {
+        if (_handle is not null)
+        {
+            FileSync.Sync(_handle, Name);
         }
     }
 

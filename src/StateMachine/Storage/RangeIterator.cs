@@ -1,14 +1,14 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Iterates in key order over the rows of a range as of a revision. It uses a row's current version if that is old
-/// enough, and otherwise the history, which also supplies the rows that have been removed since.
+/// Iterates over one part of a <see cref="RowCursor"/>, as of a revision. It uses a row's current version if that is
+/// old enough, and otherwise the history, which also supplies the rows that have been removed since.
 /// </summary>
 /// <remarks>
 /// For example, at revision 10, a row last written at 8 is returned as it is. One created at 5 and changed at 12 gets
 /// its earlier version. One created at 11 is skipped, and one removed at 13 comes from the history.
 /// </remarks>
-internal sealed class RangeIterator : IRangeIterator
+internal sealed class RangeIterator : IDisposable
 {
     private readonly ReadView _view;
 
@@ -18,7 +18,9 @@ internal sealed class RangeIterator : IRangeIterator
     private readonly bool _descending;
 
     // The iterator merges two sorted sources: the rows that exist now, and those that were removed after the revision.
-    private readonly Cursor _current;
+    // The first is _stored, or else _newest, which also jumps over the markers of the rows that were removed since.
+    private readonly Cursor? _stored;
+    private RowCursor? _newest;
     private readonly IPastRows? _removedRows;
 
     // Finds the old version of a row that has changed since. Like _removedRows, it is null at the view's own revision.
@@ -29,56 +31,77 @@ internal sealed class RangeIterator : IRangeIterator
     private KeySkip? _skip;
     private bool _maySkip;
 
-    // Whether the value of the row at _current comes from _earlierVersions.
+    // Whether the value of the current row comes from _earlierVersions.
     private bool _usesEarlierVersion;
     private bool _started;
+    private long _skippedRows;
 
-    // Whether _current is on a row, and whether that row (and not a removed one) is the one that Next has returned.
+    // Whether there is a current row, and whether that row (and not a removed one) is the one that Next has returned.
     private bool _hasCurrent;
     private bool _onCurrent;
 
     /// <summary>Opens the iterator.</summary>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key; the table's end if the range has none.</param>
-    public RangeIterator(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
+    /// <param name="removedRows">The rows removed since the revision, which it disposes; null at the newest.</param>
+    public RangeIterator(
+        ReadView view,
+        byte[] from,
+        byte[] to,
+        long revision,
+        bool descending,
+        IPastRows? removedRows,
+        bool fillsCache
+    )
     {
         _view = view;
         _cleared = view.Cleared;
         _maySkip = CountIndex.IsIndexed(RowKey.TableOf(from));
         _revision = revision;
         _descending = descending;
-        _current = view.OpenCursor(Family.Rows, from, to);
-        // At the view's own revision the history is not needed.
-        if (revision < view.Position.Revision)
+
+        // A cursor at the newest revision would hide cleared rows, which the history does not have yet.
+        if (removedRows is null || _cleared.Any)
         {
-            // Finding the changed rows in the change log is cheaper than scanning the history, if there are few.
-            _removedRows = ChangedRows.TryOpen(view, from, to, revision, descending);
-            _removedRows ??= new HistoryIterator(view, from, to, revision, descending);
-            _earlierVersions = new HistoryLookup(view);
+            _stored = view.OpenCursor(Family.Rows, from, to, fillsCache);
         }
+        else
+        {
+            _newest = new RowCursor(view, from, to, view.Position.Revision, descending) { FillsCache = fillsCache };
+        }
+
+        _removedRows = removedRows;
+        _earlierVersions = removedRows is null ? null : new HistoryLookup(view);
     }
 
-    public ReadOnlySpan<byte> Key => _onCurrent ? RowKey.KeyOf(_current.Key) : _removedRows!.Key;
+    public ReadOnlySpan<byte> StoredKey => _onCurrent ? CurrentKey : _removedRows!.StoredKey;
 
-    public RowRecord Record
+    public ReadOnlySpan<byte> StoredRecord
     {
         get
         {
             if (!_onCurrent)
             {
-                return RowRecord.Read(_removedRows!.Value);
+                return _removedRows!.Value;
             }
 
-            return RowRecord.Read(_usesEarlierVersion ? _earlierVersions!.Value : _current.Value);
+            return _usesEarlierVersion ? _earlierVersions!.Value : CurrentRecord;
         }
     }
+
+    /// <summary>How many stored rows it has passed that did not exist at the revision.</summary>
+    public long SkippedRows => _skippedRows + (_removedRows?.SkippedRows ?? 0);
+
+    private ReadOnlySpan<byte> CurrentKey => _newest is null ? _stored!.Key : _newest.StoredKey;
+
+    private ReadOnlySpan<byte> CurrentRecord => _newest is null ? _stored!.Value : _newest.StoredRecord;
 
     public bool Next()
     {
         if (!_started)
         {
             _started = true;
-            _hasCurrent = SkipNewerRows(_descending ? _current.Last() : _current.First());
+            _hasCurrent = SkipNewerRows(_newest?.Next() ?? (_descending ? _stored!.Last() : _stored!.First()));
         }
         else if (_onCurrent)
         {
@@ -104,13 +127,15 @@ internal sealed class RangeIterator : IRangeIterator
                 return true;
             }
 
+            _skippedRows++;
             _hasCurrent = SkipNewerRows(MoveCurrent());
         }
     }
 
     public void Dispose()
     {
-        _current.Dispose();
+        _stored?.Dispose();
+        _newest?.Dispose();
         _removedRows?.Dispose();
         _earlierVersions?.Dispose();
         _skip?.Dispose();
@@ -121,14 +146,14 @@ internal sealed class RangeIterator : IRangeIterator
     /// is none. After the last current row the bound is empty, which lets all remaining ones through.
     /// </summary>
     private bool TryMoveToRemovedRow() =>
-        _removedRows is not null && _removedRows.NextBefore(bound: _hasCurrent ? _current.Key : default);
+        _removedRows is not null && _removedRows.NextBefore(bound: _hasCurrent ? CurrentKey : default);
 
-    private bool MoveCurrent() => _descending ? _current.Previous() : _current.Next();
+    private bool MoveCurrent() => _newest?.Next() ?? (_descending ? _stored!.Previous() : _stored!.Next());
 
     /// <summary>
     /// Whether the current row had been cleared by the revision, but has not yet moved to the history.
     /// </summary>
-    private bool IsCleared() => _cleared.RevisionOf(_current.Key, RowRecord.RevisionOf(_current.Value), _revision) > 0;
+    private bool IsCleared() => _cleared.RevisionOf(CurrentKey, RowRecord.RevisionOf(CurrentRecord), _revision) > 0;
 
     /// <summary>
     /// Skips rows that were created after the revision, and looks up the earlier version of a row that was only
@@ -138,17 +163,18 @@ internal sealed class RangeIterator : IRangeIterator
     {
         _usesEarlierVersion = false;
         var skipped = 0L;
-        while (isValid && _earlierVersions is not null && RowRecord.RevisionOf(_current.Value) > _revision)
+        while (isValid && _earlierVersions is not null && RowRecord.RevisionOf(CurrentRecord) > _revision)
         {
             // The row was written after the revision. If it existed then, look up the version that it had.
-            var current = RowRecord.Read(_current.Value).Metadata;
+            var current = RowRecord.Read(CurrentRecord).Metadata;
             _usesEarlierVersion =
-                current.Created <= _revision && _earlierVersions.FindAt(_current.Key, current, _revision);
+                current.Created <= _revision && _earlierVersions.FindAt(CurrentKey, current, _revision);
             if (_usesEarlierVersion)
             {
                 break;
             }
 
+            _skippedRows++;
             isValid = MoveCurrent();
             if (!isValid)
             {
@@ -179,12 +205,13 @@ internal sealed class RangeIterator : IRangeIterator
             return true;
         }
 
-        if (_skip.Nearest(_current.Key, _descending) is not { } key)
+        if (_skip.Nearest(CurrentKey, _descending) is not { } key)
         {
             // All remaining rows were inserted after the revision.
             return false;
         }
 
-        return _descending ? _current.AtOrBefore(key) : _current.AtOrAfter(key);
+        _newest = _newest?.ReopenAt(key);
+        return _newest?.Next() ?? (_descending ? _stored!.AtOrBefore(key) : _stored!.AtOrAfter(key));
     }
 }

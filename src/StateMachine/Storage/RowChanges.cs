@@ -213,7 +213,7 @@ internal sealed partial class RowChanges(
         ReadOnlySpan<byte> start,
         ReadOnlySpan<byte> end,
         bool descending
-    ) => new EntryRowIterator(database, _pending, Cleared, table, start, end, descending);
+    ) => new EntryRowIterator(ViewOfStored(), _pending, Cleared, table, start, end, descending);
 
     public List<RowId> RowsOfLease(long lease) => _leases.RowsOf(lease);
 
@@ -231,7 +231,15 @@ internal sealed partial class RowChanges(
     )
     {
         var count = 0L;
-        using var iterator = new EntryRowIterator(database, _pending, Cleared, table, start, end, descending: false);
+        using var iterator = new EntryRowIterator(
+            ViewOfStored(),
+            _pending,
+            Cleared,
+            table,
+            start,
+            end,
+            descending: false
+        );
         for (; iterator.Next(); count++)
         {
             var metadata = iterator.Metadata;
@@ -273,6 +281,7 @@ internal sealed partial class RowChanges(
     public void Accept(long revision)
     {
         _isCacheAheadOfStore = false;
+        ReportClearedGaps(revision);
         _stored = new StoredState(revision, Cleared);
         database.UsesFormer = _usesFormer;
     }
@@ -299,6 +308,26 @@ internal sealed partial class RowChanges(
     }
 
     public void Dispose() => _found.Dispose();
+
+    /// <summary>Takes a view of the rows from before the entry.</summary>
+    private ReadView ViewOfStored() =>
+        new(
+            database,
+            new AppliedPosition { Revision = _stored.Revision },
+            Math.Min(Floor, _stored.Revision),
+            _stored.Cleared
+        );
+
+    /// <summary>Spares even the first scan the rows that the written entry has cleared.</summary>
+    private void ReportClearedGaps(long newest)
+    {
+        foreach (var range in Cleared == _stored.Cleared ? [] : Cleared.After(_stored.Revision))
+        {
+            // The same revision may have written rows into the range. Its bytes are an upper bound for its rows.
+            var gap = new RowGap(range.From, range.To, range.Revision, range.Bytes) { Checked = range.Revision - 1 };
+            database.Gaps.Add(gap, new GapKind(IsStale: false, IsPast: false), newest);
+        }
+    }
 
     private void OnTableChanged(ReadOnlySpan<byte> table, TableSize growth, long revision)
     {

@@ -1,9 +1,19 @@
+using static RaftCluster.StateMachine.Storage.RowGap;
+
 namespace RaftCluster.StateMachine.Storage;
+
+/// <summary>Which reads may use a gap.</summary>
+/// <param name="IsStale">Whether it may contain stale index entries, which only a list may leave out.</param>
+/// <param name="IsPast">Whether a read at an old revision found it. Only such reads use it.</param>
+internal readonly record struct GapKind(bool IsStale, bool IsPast);
+
+/// <summary>A range of row keys that one read jumps over.</summary>
+internal readonly record struct SkippedRange(byte[] From, byte[] To, long Steps = 0, bool IsStale = false);
 
 /// <summary>
 /// Remembers ranges of row keys that have many removed rows and no current one, such as the front of a queue, so that
-/// lists jump over them. In an index, a stale entry counts as removed. It is only in memory, and changes no result.
-/// Thread-safe.
+/// a <see cref="RowCursor"/> jumps over them. It is only in memory and differs between nodes. Applying uses it too, so
+/// it must never hide a row. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A reader finds a gap in its view, which may be old by then. The applying thread reports the inserts from the moment
@@ -11,13 +21,17 @@ namespace RaftCluster.StateMachine.Storage;
 /// </remarks>
 internal sealed class RowGaps
 {
-    private const int MaxGaps = 256;
-    private const int MaxKeyLength = 4 << 10;
+    private const int MaxGapsPerLayer = 256;
+    private const int MaxLayers = 8;
+
+    // How many changes a reader looks up for each step that a gap saves.
+    private const int ChangesPerStep = 8;
 
     private readonly Lock _gate = new();
 
-    // In key order, and without overlaps.
-    private readonly List<Gap> _gaps = [];
+    // A newer gap replaces those that it overlaps, and is useless at an older revision. So each kind of gap, and each
+    // old revision, has a layer of its own.
+    private readonly List<Layer> _layers = [];
     private long _lastInsert;
     private long _uses;
 
@@ -25,141 +39,120 @@ internal sealed class RowGaps
     {
         lock (_gate)
         {
-            _lastInsert = revision;
-            if (FirstEndingAfter(rowKey) is var at && at < _gaps.Count)
+            _lastInsert = Math.Max(_lastInsert, revision);
+            foreach (var layer in _layers)
             {
-                _gaps[at].Fill(rowKey);
+                layer.Fill(rowKey, revision);
             }
         }
     }
 
-    /// <summary>Adds a range whose rows a revision has cleared, apart from those that it has written itself.</summary>
-    public void OnCleared(byte[] from, byte[] to, long revision) =>
-        Add(from, to, since: revision, checkedUpTo: revision - 1, newest: revision);
-
-    /// <summary>Adds a range that had no row at a revision, which may be older than the view.</summary>
-    public void OnFound(ReadView view, byte[] from, byte[] to, long revision) =>
-        Add(from, to, since: revision, checkedUpTo: revision, newest: view.Position.Revision);
-
-    /// <summary>The parts of a range that may have rows at a view's revision, in key order.</summary>
-    public List<(byte[] From, byte[] To)> PartsOf(ReadView view, byte[] from, byte[] to)
+    /// <summary>Adds a range that had no row at <see cref="RowGap.Since"/>.</summary>
+    /// <param name="newest">The newest revision that the caller has seen.</param>
+    public void Add(RowGap gap, GapKind kind, long newest)
     {
-        List<(byte[], byte[])> parts = [];
-        foreach (var gap in Overlapping(from, to))
+        if (!IsBefore(gap.From, gap.To) || Math.Max(gap.From.Length, gap.To.Length) > MaxKeyLength)
         {
-            if (gap.Since > view.Position.Revision || !TryCatchUp(gap, view))
+            return;
+        }
+
+        lock (_gate)
+        {
+            var layer = LayerOf(kind, kind.IsPast ? gap.Since : 0);
+
+            // Nobody has reported the inserts from before the store was opened, but every view has those.
+            gap.Unreported = Math.Max(_lastInsert, newest);
+            gap.LastUse = layer.LastUse = ++_uses;
+            layer.Add(gap);
+        }
+    }
+
+    /// <summary>The known ranges without rows at a revision that touch a range, in no order; null for none.</summary>
+    public List<SkippedRange>? Find(ReadView view, byte[] from, byte[] to, long revision, bool withStale)
+    {
+        if (Overlapping(from, to, new GapKind(withStale, IsPast: revision < view.Position.Revision)) is not { } found)
+        {
+            return null;
+        }
+
+        List<SkippedRange> ranges = [];
+        foreach (var (layer, gap) in found)
+        {
+            if (gap.Since > revision || !TryCatchUp(gap, view, revision))
             {
                 continue;
             }
 
             lock (_gate)
             {
-                gap.LastUse = ++_uses;
-                Skip(gap.From, gap.FilledFrom);
-                Skip(gap.FilledTo, gap.To);
+                gap.LastUse = layer.LastUse = ++_uses;
+                var whole = new SkippedRange(gap.From, gap.To, gap.Steps, layer.Kind.IsStale);
+                if (revision < gap.FilledAt)
+                {
+                    ranges.Add(whole);
+                }
+                else
+                {
+                    ranges.Add(whole with { To = gap.FilledFrom });
+                    ranges.Add(whole with { From = gap.FilledTo });
+                }
             }
         }
 
-        AddPartUpTo(to);
-        return parts;
-
-        void Skip(byte[] start, byte[] end)
-        {
-            if (IsBefore(start, end) && IsBefore(from, end) && IsBefore(start, to))
-            {
-                AddPartUpTo(start);
-                from = end;
-            }
-        }
-
-        void AddPartUpTo(byte[] end)
-        {
-            if (IsBefore(from, end))
-            {
-                parts.Add((from, end));
-            }
-        }
+        return ranges;
     }
 
-    private static bool IsBefore(ReadOnlySpan<byte> key, ReadOnlySpan<byte> other) => key.SequenceCompareTo(other) < 0;
-
-    private void Add(byte[] from, byte[] to, long since, long checkedUpTo, long newest)
+    private List<(Layer Layer, RowGap Gap)>? Overlapping(byte[] from, byte[] to, GapKind allowed)
     {
+        List<(Layer, RowGap)>? found = null;
         lock (_gate)
         {
-            // While a long scan runs, other readers find newer gaps at its ends. The part between them is still news.
-            foreach (var newer in Overlapping(from, to).Where(other => other.Since > since))
+            foreach (var layer in _layers)
             {
-                from = IsBefore(from, newer.From) ? from : newer.To;
-                to = IsBefore(newer.To, to) ? to : newer.From;
-            }
-
-            var gap = new Gap(from, to, since) { Checked = checkedUpTo };
-            var replaced = Overlapping(gap.From, gap.To);
-            var isUsable = IsBefore(gap.From, gap.To) && Math.Max(gap.From.Length, gap.To.Length) <= MaxKeyLength;
-            if (!isUsable || replaced.Exists(old => old.Since > gap.Since))
-            {
-                return;
-            }
-
-            // Nobody has reported the inserts from before the store was opened, but every view has those.
-            (gap.Unreported, gap.LastUse) = (Math.Max(_lastInsert, newest), ++_uses);
-            Gap?[] pieces = replaced is [var first, ..]
-                ? [first.Cut(first.From, gap.From), gap, replaced[^1].Cut(gap.To, replaced[^1].To)]
-                : [gap];
-            var at = FirstEndingAfter(gap.From);
-            _gaps.RemoveRange(at, replaced.Count);
-            _gaps.InsertRange(at, pieces.OfType<Gap>());
-            while (_gaps.Count > MaxGaps)
-            {
-                _gaps.Remove(_gaps.MinBy(static each => each.LastUse)!);
-            }
-        }
-    }
-
-    private List<Gap> Overlapping(byte[] from, byte[] to)
-    {
-        List<Gap> found = [];
-        lock (_gate)
-        {
-            for (var at = FirstEndingAfter(from); at < _gaps.Count && IsBefore(_gaps[at].From, to); at++)
-            {
-                found.Add(_gaps[at]);
+                var isAllowed = (allowed.IsStale || !layer.Kind.IsStale) && (allowed.IsPast || !layer.Kind.IsPast);
+                foreach (var gap in isAllowed ? layer.Overlapping(from, to) : [])
+                {
+                    (found ??= []).Add((layer, gap));
+                }
             }
         }
 
         return found;
     }
 
-    private int FirstEndingAfter(ReadOnlySpan<byte> rowKey)
+    private Layer LayerOf(GapKind kind, long revision)
     {
-        var (low, high) = (0, _gaps.Count);
-        while (low < high)
+        if (_layers.Find(layer => layer.Kind == kind && layer.Revision == revision) is { } known)
         {
-            var middle = (low + high) / 2;
-            (low, high) = IsBefore(rowKey, _gaps[middle].To) ? (low, middle) : (middle + 1, high);
+            return known;
         }
 
-        return low;
+        if (_layers.Count == MaxLayers)
+        {
+            _layers.Remove(_layers.Where(static layer => layer.Kind.IsPast).MinBy(static layer => layer.LastUse)!);
+        }
+
+        _layers.Add(new Layer(kind, revision));
+        return _layers[^1];
     }
 
-    /// <summary>Looks up the writes that the view has, and nobody has reported; false if they are compacted.</summary>
-    private bool TryCatchUp(Gap gap, ReadView view)
+    /// <summary>Looks up the unreported writes up to a revision; false if they are compacted, or too many.</summary>
+    private bool TryCatchUp(RowGap gap, ReadView view, long revision)
     {
         long first;
+        var last = Math.Min(gap.Unreported, revision);
         lock (_gate)
         {
             first = gap.Checked + 1;
+            if (first > last || first < view.Floor || gap.IsTooOld)
+            {
+                return first > last;
+            }
         }
 
-        var last = Math.Min(gap.Unreported, view.Position.Revision);
-        if (first > last || first < view.Floor)
-        {
-            return first > last;
-        }
-
+        var changesLeft = gap.Steps * ChangesPerStep;
         using var changes = new ChangeIterator(view, new(first)) { ShowsRanges = true, ShowsIndexes = true };
-        while (changes.NextTransaction() && changes.Revision <= last)
+        while (changes.NextTransaction() && changes.Revision <= last && (changesLeft -= changes.Count) >= 0)
         {
             while (changes.NextChange())
             {
@@ -167,7 +160,7 @@ internal sealed class RowGaps
                 {
                     lock (_gate)
                     {
-                        gap.Fill(changes.StoredKey);
+                        gap.Fill(changes.StoredKey, changes.Revision);
                     }
                 }
             }
@@ -175,57 +168,82 @@ internal sealed class RowGaps
 
         lock (_gate)
         {
-            gap.Checked = Math.Max(gap.Checked, last);
+            gap.IsTooOld |= changesLeft < 0;
+            gap.Checked = Math.Max(gap.Checked, changesLeft < 0 ? changes.Revision - 1 : last);
+            return gap.Checked >= last;
         }
-
-        return true;
     }
 
-    /// <summary>A range that has had no rows since a revision, except in its filled part.</summary>
-    private sealed record Gap(byte[] From, byte[] To, long Since)
+    /// <summary>Gaps in key order, without overlaps.</summary>
+    private sealed class Layer(GapKind kind, long foundAt)
     {
-        // The filled part spans all keys that were inserted. Without any, its start is after its end.
-        public byte[] FilledFrom { get; private set; } = To;
-        public byte[] FilledTo { get; private set; } = From;
+        private readonly List<RowGap> _gaps = [];
 
-        // That part lacks the revisions after Checked, up to Unreported.
-        public long Checked { get; set; }
-        public long Unreported { get; set; }
+        public GapKind Kind => kind;
+
+        /// <summary>The old revision at which its gaps were found; 0 if each was found at the newest.</summary>
+        public long Revision => foundAt;
 
         public long LastUse { get; set; }
 
-        public void Fill(ReadOnlySpan<byte> rowKey)
+        public void Fill(ReadOnlySpan<byte> rowKey, long revision)
         {
-            if (IsBefore(rowKey, From) || !IsBefore(rowKey, To))
+            if (FirstEndingAfter(rowKey) is var at && at < _gaps.Count)
+            {
+                _gaps[at].Fill(rowKey, revision);
+            }
+        }
+
+        public void Add(RowGap found)
+        {
+            // While a long scan runs, other readers find newer gaps at its ends. The part between them is still news.
+            var (from, to) = (found.From, found.To);
+            foreach (var newer in Overlapping(from, to).Where(other => other.Since > found.Since))
+            {
+                from = IsBefore(from, newer.From) ? from : newer.To;
+                to = IsBefore(newer.To, to) ? to : newer.From;
+            }
+
+            var replaced = Overlapping(from, to);
+            if (found.Cut(from, to) is not { } gap || Array.Exists(replaced, old => old.Since > found.Since))
             {
                 return;
             }
 
-            if (rowKey.Length > MaxKeyLength)
+            RowGap?[] pieces = replaced is [var first, ..]
+                ? [first.Cut(first.From, from), gap, replaced[^1].Cut(to, replaced[^1].To)]
+                : [gap];
+            var at = FirstEndingAfter(from);
+            _gaps.RemoveRange(at, replaced.Length);
+            _gaps.InsertRange(at, pieces.OfType<RowGap>());
+            while (_gaps.Count > MaxGapsPerLayer)
             {
-                (FilledFrom, FilledTo) = (From, To);
+                _gaps.Remove(_gaps.MinBy(static each => each.LastUse)!);
             }
-
-            FilledFrom = IsBefore(rowKey, FilledFrom) ? rowKey.ToArray() : FilledFrom;
-            FilledTo = IsBefore(rowKey, FilledTo) ? FilledTo : [.. rowKey, 0];
         }
 
-        /// <summary>A piece of it; null if that has no keys, or is all filled.</summary>
-        public Gap? Cut(byte[] from, byte[] to)
+        public RowGap[] Overlapping(byte[] from, byte[] to)
         {
-            if (!IsBefore(from, to) || !(IsBefore(from, FilledFrom) || IsBefore(FilledTo, to)))
+            var first = FirstEndingAfter(from);
+            var end = first;
+            while (end < _gaps.Count && IsBefore(_gaps[end].From, to))
             {
-                return null;
+                end++;
             }
 
-            var isFilled = IsBefore(FilledFrom, to) && IsBefore(from, FilledTo);
-            return this with
+            return end == first ? [] : [.. _gaps[first..end]];
+        }
+
+        private int FirstEndingAfter(ReadOnlySpan<byte> rowKey)
+        {
+            var (low, high) = (0, _gaps.Count);
+            while (low < high)
             {
-                From = from,
-                To = to,
-                FilledFrom = isFilled ? FilledFrom : to,
-                FilledTo = isFilled ? FilledTo : from,
-            };
+                var middle = (low + high) / 2;
+                (low, high) = IsBefore(rowKey, _gaps[middle].To) ? (low, middle) : (middle + 1, high);
+            }
+
+            return low;
         }
     }
 }

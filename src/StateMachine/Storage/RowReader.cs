@@ -105,29 +105,14 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         Check(revision);
         return IsEmpty(range) ? [] : Scan(OpenList, skips);
 
-        IRangeIterator OpenList()
+        RowCursor OpenList()
         {
-            if (revision < view.Position.Revision)
-            {
-                return Open(table, range, revision, descending);
-            }
-
             // A search of a large table would push all else out of the cache, and then its own beginning.
             var isSearch = skips is not null && (descending ? range.Start : range.End).IsEmpty;
             var fillsCache = !isSearch || SizeOf(table).Bytes < view.Database.Options.BlockCacheBytes / 2;
             var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
-            return new ListIterator(view, from, to, descending, fillsCache);
+            return new RowCursor(view, from, to, revision, descending) { SkipsStale = true, FillsCache = fillsCache };
         }
-    }
-
-    public bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long revision) =>
-        view.Cleared.Any
-        && view.Cleared.RevisionOf(RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]), since, revision) > 0;
-
-    public void MarkStale(string table, KeyRange entries, long revision)
-    {
-        var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), entries);
-        view.Database.Gaps.OnFound(view, from, to, revision);
     }
 
     public long Count(string table, KeyRange range, long revision)
@@ -215,7 +200,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     private static bool IsEmpty(KeyRange range) =>
         !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
 
-    private IEnumerable<Row> Scan(Func<IRangeIterator> open, RowPredicate? skips)
+    private IEnumerable<Row> Scan(Func<RowCursor> open, RowPredicate? skips)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var iterator = open();
@@ -273,10 +258,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return view.OpenCursor(Family.LeaseRows, from, to);
     }
 
-    private RangeIterator Open(string table, KeyRange range, long revision, bool descending)
+    private RowCursor Open(string table, KeyRange range, long revision, bool descending)
     {
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
-        return new RangeIterator(view, from, to, revision, descending);
+        return new RowCursor(view, from, to, revision, descending);
     }
 
     /// <summary>Throws unless the reader is open and its view has the revision.</summary>

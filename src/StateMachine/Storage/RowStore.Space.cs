@@ -85,8 +85,8 @@ public sealed partial class RowStore
     }
 
     /// <summary>
-    /// Rewrites one range with many deleted rows, so that scans need not skip them, and returns whether it did. It also
-    /// frees the temporary files of large responses that were sent.
+    /// Rewrites one range with many deleted rows, so that scans need not skip them, or else with many small files. It
+    /// returns whether it did. It also frees the temporary files of large responses that were sent.
     /// </summary>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
     public bool Tidy(Func<long> freeSpace)
@@ -97,7 +97,25 @@ public sealed partial class RowStore
 
         // A sample of the keys that were deleted, from which dense ranges are found.
         var removed = instance.Changes.Removed;
-        return removed.HasNew && OnDatabase(database => TryRewriteDenseRange(database, removed, freeSpace));
+        if (removed.HasNew && OnDatabase(database => TryRewriteDenseRange(database, removed, freeSpace)))
+        {
+            return true;
+        }
+
+        // A checkpoint may hold the lock for long, and merging can wait for the next call.
+        if (!_filesLock.TryEnter())
+        {
+            return false;
+        }
+
+        try
+        {
+            return OnDatabase(database => database == instance.Database && instance.SmallFiles.TryMerge(freeSpace));
+        }
+        finally
+        {
+            _filesLock.Exit();
+        }
     }
 
     /// <summary>Rewrites a range that is dense with deletion markers, if one fits the free space.</summary>

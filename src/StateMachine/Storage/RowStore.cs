@@ -11,7 +11,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// replaces it. Readers share a <see cref="ReadView"/>, the RocksDB snapshot that is published after each entry.
 /// </summary>
 /// <remarks>
-/// The other parts of this class are Counts (the thread that updates the count index) and Space (freeing disk space).
+/// The other parts of this class are Access (tokens after a crash), Counts (the count index) and Space (disk space).
 /// </remarks>
 public sealed partial class RowStore : IStateMachine
 {
@@ -44,6 +44,7 @@ public sealed partial class RowStore : IStateMachine
         _instance = instance;
         _definitionsVersion = instance.Application.LeaderlessChanges;
         _accessIndex = instance.Start.Index;
+        LastAccessChange = instance.Access.LastAtStart;
         _view = instance.ViewAt(instance.Start);
         // The count index, which counts a range without reading its rows, may be behind the rows.
         if (instance.Counts.End < instance.Start.Revision)
@@ -167,13 +168,12 @@ public sealed partial class RowStore : IStateMachine
     {
         var before = _view.Position;
 
-        // These counters rise when an entry changes the definition of a table without a leader, or a token.
+        // This counter rises when an entry changes the definition of a leaderless table.
         var leaderlessChangesBefore = _instance.Application.LeaderlessChanges;
-        var tokenChangesBefore = _instance.Application.TokenChanges;
         try
         {
             var after = _instance.Application.Apply(before, index, term, entry, out var outcomes);
-            CommitAndPublish(after, tokenChangesBefore);
+            CommitAndPublish(after);
             RequestIndexingIfDue();
             if (_instance.Application.LeaderlessChanges != leaderlessChangesBefore)
             {
@@ -207,7 +207,7 @@ public sealed partial class RowStore : IStateMachine
     }
 
     /// <summary>Writes the applied entry to RocksDB, and replaces the view that new readers get.</summary>
-    private void CommitAndPublish(in AppliedPosition after, long tokenChangesBefore)
+    private void CommitAndPublish(in AppliedPosition after)
     {
         ReadView oldView;
         lock (_viewLock)
@@ -223,13 +223,10 @@ public sealed partial class RowStore : IStateMachine
             }
 
             _instance.Commit(after);
-
-            // Flush if a token or a table without a leader has changed. Otherwise this node could accept a revoked
-            // token after a crash, until it has applied its log again.
-            _instance.FlushAccessChanges();
+            _instance.PersistAccessChanges(after);
 
             // Raise the index before the view, so that no reader sees changed tokens and still trusts cached ones.
-            if (_instance.Application.TokenChanges != tokenChangesBefore)
+            if (_instance.Application.AccessChanges.Count > 0)
             {
                 Volatile.Write(ref _accessIndex, after.Index);
             }
@@ -392,6 +389,7 @@ public sealed partial class RowStore : IStateMachine
             if (flush)
             {
                 Flush();
+                _instance.Access.OnFlushed(Applied);
             }
         }
         finally

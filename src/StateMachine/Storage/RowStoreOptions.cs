@@ -32,6 +32,12 @@ public sealed record RowStoreOptions
     /// <summary>The maximum number of open files. The default, -1, keeps all open, which is fastest.</summary>
     public int MaximumOpenFiles { get; init; } = -1;
 
+    /// <summary>How many files the process may open. A store that starts with more than half keeps half open.</summary>
+    public static int FilesOfProcess { get; set; } = int.MaxValue;
+
+    /// <summary>A scan that passes this many removed rows in one move has found a gap worth remembering.</summary>
+    internal int MinGapSteps { get; init; } = 128;
+
     /// <summary>
     /// The number of changes in a new run of the count index. That index counts a range without reading its rows. Each
     /// run is a sorted list of the keys that a span of revisions added or removed. A count reads up to twice this many

@@ -14,18 +14,25 @@ public static class ScannedKeys
     private const int KeysSkipped = 10;
     private const int DeletesSkipped = 11;
 
+    // A cursor reads the counters at every move, so each thread keeps its handle.
+    [ThreadStatic]
+    private static Counters? _counters;
+
     /// <summary>The deletion markers that were skipped. They exist until RocksDB compacts their files.</summary>
     public static long Tombstones => Read(DeletesSkipped);
 
     /// <summary>The deletion markers, plus all rows and their overwritten versions.</summary>
     public static long All => Read(KeysSkipped) + Tombstones;
 
-    private static long Read(int metric)
+    private static long Read(int metric) =>
+        (long)RocksApi.rocksdb_perfcontext_metric((_counters ??= new Counters()).Handle, metric);
+
+    private sealed class Counters
     {
-        RocksApi.rocksdb_set_perf_level(CountsOnly);
-        var context = RocksApi.rocksdb_perfcontext_create();
-        var count = RocksApi.rocksdb_perfcontext_metric(context, metric);
-        RocksApi.rocksdb_perfcontext_destroy(context);
-        return (long)count;
+        public Counters() => RocksApi.rocksdb_set_perf_level(CountsOnly);
+
+        ~Counters() => RocksApi.rocksdb_perfcontext_destroy(Handle);
+
+        public nint Handle { get; } = RocksApi.rocksdb_perfcontext_create();
     }
 }

@@ -14,12 +14,15 @@ internal sealed class StoreInstance : IDisposable
     private readonly TableSizes _sizes;
     private readonly RowChanges _changes;
     private readonly OutcomeRecords _outcomes;
-    private long _accessChangesAtFlush;
+    private long _leaderlessChangesAtFlush;
+    private bool _hasUnjournaledChanges;
 
     private StoreInstance(Database database, in AppliedPosition start, long floor)
     {
         Database = database;
         Start = start;
+        Access = new AccessJournal(database.Rocks.Directory!);
+        SmallFiles = new SmallFiles(database);
         database.Catalog.OnChanged(start.Revision);
         // In stores of format 3 or later, most superseded versions go to the column family Former, which is faster to
         // write than the history.
@@ -32,7 +35,7 @@ internal sealed class StoreInstance : IDisposable
         Counts = new CountIndex(database, start.Revision);
         _outcomes = new OutcomeRecords(database, _batch, Memory);
         Application = new EntryApplication(_changes, _outcomes, start.Revision);
-        _accessChangesAtFlush = AccessChanges;
+        _leaderlessChangesAtFlush = Application.LeaderlessChanges;
     }
 
     /// <summary>The database. A reader must first take a reference to it.</summary>
@@ -67,8 +70,9 @@ internal sealed class StoreInstance : IDisposable
     /// <summary>The outcomes stored under idempotency keys.</summary>
     public OutcomeRecords Outcomes => _outcomes;
 
-    /// <summary>A counter that rises whenever a token or a table without a leader changes.</summary>
-    private long AccessChanges => Application.TokenChanges + Application.LeaderlessChanges;
+    public AccessJournal Access { get; }
+
+    public SmallFiles SmallFiles { get; }
 
     /// <summary>Opens a folder.</summary>
     /// <exception cref="StorageException">
@@ -118,17 +122,22 @@ internal sealed class StoreInstance : IDisposable
     }
 
     /// <summary>
-    /// Flushes the store when a token or a table without a leader has changed, before the change becomes visible. After
-    /// a crash a node applies its log only once a leader confirms it, but it serves some requests without a leader.
-    /// Without the flush, it could then accept a revoked token, or serve a dropped table.
+    /// Makes a change of a token or of a leaderless table durable, before it becomes visible. After a crash a node
+    /// serves some requests without a leader, and could otherwise accept a revoked token, or serve a dropped table.
     /// </summary>
-    public void FlushAccessChanges()
+    public void PersistAccessChanges(in AppliedPosition position)
     {
+        _hasUnjournaledChanges |= !Access.TryRecord(position, Application.AccessChanges);
+
+        // Leaderless rows outlive a lost log, so their definitions must be in the rows on disk.
+        var needsFlush = _hasUnjournaledChanges || Application.LeaderlessChanges != _leaderlessChangesAtFlush;
+
         // A flush that hits a full disk is fatal to the store, so in that case leave it to a later entry.
-        if (AccessChanges != _accessChangesAtFlush && Database.HasSpaceToFlush())
+        if (needsFlush && Database.HasSpaceToFlush())
         {
             Database.Flush();
-            _accessChangesAtFlush = AccessChanges;
+            Access.OnFlushed(position);
+            (_hasUnjournaledChanges, _leaderlessChangesAtFlush) = (false, Application.LeaderlessChanges);
         }
     }
 

@@ -124,7 +124,7 @@ internal sealed class Authenticator(
         }
 
         var token = authorization.AsSpan(Scheme.Length).Trim();
-        if (Users.Find(token, grace) is { } user)
+        if (!store.LacksAccessChanges && Users.Find(token, grace) is { } user)
         {
             return user;
         }
@@ -158,7 +158,9 @@ internal sealed class Authenticator(
         var name = NameIn(token);
         if (Users.Recognizes(token, mayBeNamed: name is not null))
         {
-            return await Users.FindNewestAsync(token);
+            return store.LacksAccessChanges && await CatchUpAsync() is { } behind
+                ? (null, behind)
+                : await Users.FindNewestAsync(token);
         }
 
         if (name is null)
@@ -225,6 +227,11 @@ internal sealed class Authenticator(
     // Reads a token's row. The parsed token is cached until that row or one of its roles changes.
     private (TokenRow Row, Caller Caller)? ReadToken(string name)
     {
+        if (store.LacksAccessChanges)
+        {
+            return null;
+        }
+
         using var rows = store.Read();
         if (rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is not { } row)
         {

@@ -39,8 +39,8 @@ internal sealed class IndexScan
     // Whether the prefix is the complete key of the only possible entry: the index is unique, and no value is null.
     private readonly bool _isOneEntry;
 
-    // Only a read of the newest rows reports stale entries: the next reader must look up all writes since its revision.
-    private bool _reportsStale;
+    // Whether the revision was already old in the first view of the read.
+    private bool _isPast;
 
     private IndexScan(TableIndex index, RangeQuery query, List<Operand> operands)
     {
@@ -143,10 +143,7 @@ internal sealed class IndexScan
 
         scan = index is null
             ? ChooseNarrow(view, revision, query, filter, indexes)
-            : new IndexScan(index, query, OperandsOf(query, filter))
-            {
-                _reportsStale = index.StaleAt > 0 && revision == view.Position.Revision,
-            };
+            : new IndexScan(index, query, OperandsOf(query, filter)) { _isPast = revision < view.Position.Revision };
         return null;
     }
 
@@ -157,7 +154,7 @@ internal sealed class IndexScan
     public IEnumerable<Row> Read(IRowReader view, KeyRange positions, long revision, bool descending)
     {
         var keys = _isInKeyOrder ? positions : _query.Range;
-        using var stale = _reportsStale ? new StaleRun(view, _index, revision, descending) : null;
+        using var stale = _index.StaleAt > 0 ? new StaleRun(view, _index, revision, _isPast, descending) : null;
         foreach (var entry in EntriesAt(view, positions, revision, descending))
         {
             var key = entry.Value;

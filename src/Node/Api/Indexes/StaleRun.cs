@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Api;
 /// Follows a scan of an index, and reports each long run of stale entries to the store. Later scans jump over it, so
 /// the head of a queue is cheap while the sweep after a large range delete still runs.
 /// </summary>
-internal sealed class StaleRun(IRowReader view, TableIndex index, long revision, bool descending) : IDisposable
+internal sealed class StaleRun(IRowReader view, TableIndex index, long revision, bool isPast, bool descending)
+    : IDisposable
 {
     // A jump needs a new cursor, and the store remembers only a few hundred runs.
     private const int MinEntries = 128;
@@ -37,7 +38,13 @@ internal sealed class StaleRun(IRowReader view, TableIndex index, long revision,
         if (_entries >= MinEntries)
         {
             var (lowest, highest) = descending ? (_last, _first) : (_first, _last);
-            view.MarkStale(index.Entries, new KeyRange(lowest, (byte[])[.. highest.Span, 0]), revision);
+            view.MarkStale(
+                index.Entries,
+                new KeyRange(lowest, (byte[])[.. highest.Span, 0]),
+                _entries,
+                revision,
+                isPast
+            );
         }
 
         _entries = 0;

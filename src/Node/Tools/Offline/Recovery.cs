@@ -211,7 +211,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
             // This must come last, because it may append an entry that the old cluster does not have. From then on, the
             // node must never contact that cluster again.
-            RaisedTo = ForkAsync(chosen, newIdentity, trial.Fork, raises, now).GetAwaiter().GetResult();
+            RaisedTo = ForkAsync(chosen, newIdentity, trial, raises, now).GetAwaiter().GetResult();
             var rowsFolder = newRows ?? (chosen.Pointer ?? StorePointer.First).Folder;
             Site = RestoredSite.Finish(chosen.Path, rowsFolder, newIdentity, ReplacesSite);
             LocalDisk.Instance.Delete(DataFolder.UnfinishedRecoveryOf(chosen.Path, newIdentity.Epoch));
@@ -352,13 +352,13 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen,
         NodeIdentity identity,
-        long fork,
+        RecoveryTrial trial,
         bool raises,
         DateTimeOffset now
     )
     {
         var ancestry = Ancestry.Load(chosen.Path)!;
-        if (!raises && !MayHaveLeaderlessTables(chosen))
+        if (!raises && !MayHaveLeaderlessTables(chosen) && trial.LostAccessChanges is [])
         {
             // Only tables without a leader need the fork. There are none, so record that nothing is shared, which saves
             // opening the rows.
@@ -366,8 +366,16 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             return null;
         }
 
-        ancestry.ForkedAt(fork).Save(chosen.Path);
+        ancestry.ForkedAt(trial.Fork).Save(chosen.Path);
         await using var storage = await OpenAsync(chosen, identity);
+        if (trial.LostAccessChanges is [_, ..] lost)
+        {
+            // Losing writes must not bring back a revoked token.
+            RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
+            await RevisionRaise.AppendAsync(storage.Rows, storage.Log, lost);
+            storage.Rows.OnAccessChangesRepeated();
+        }
+
         var stateVersion = storage.Newest.Configuration.StateVersion;
         return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
     }

@@ -57,6 +57,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     public bool HasEtcdClients { get; private set; }
 
+    /// <summary>The changes of tokens, roles and issuers that a node has applied, and that are in no log.</summary>
+    public byte[][] LostAccessChanges { get; private set; } = [];
+
     /// <summary>Why the operator must name other entries to skip; null if not.</summary>
     public string? Rejection { get; private set; }
 
@@ -175,6 +178,8 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     {
         using var view = rows.Read();
         (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
+        var stores = sources.SelectMany(folder => folder.Stores).Select(store => store.Folder);
+        LostAccessChanges = AccessJournal.ChangesAfter(rows.Applied, stores);
         Fork = skips.All(index => index > rows.Applied.Index) ? Revision : Fork;
         var later = new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).ToList();
         if (later.Count > 0 && rows.Applied.Index == Chosen.Last.Index)

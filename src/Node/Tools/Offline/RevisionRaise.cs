@@ -118,15 +118,21 @@ internal static class RevisionRaise
         RowReplay.Apply(rows, log, log.LastIndex);
         if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
         {
-            var entry = EntryOf(rows, changes);
-            // Rows without any entry have term 0, but an entry needs at least term 1.
-            var term = Math.Max(1, rows.Applied.Term);
-            var index = log.Append(term, LogEntryKind.Command, entry);
-            _ = await log.SyncAsync(index);
-            _ = rows.Apply(index, term, entry);
+            await AppendAsync(rows, log, changes);
         }
 
         return raises ? rows.Applied.Revision : null;
+    }
+
+    /// <summary>Appends an entry to a log that the rows have applied to its end, and applies it.</summary>
+    public static async Task AppendAsync(RowStore rows, IRaftLog log, byte[][] transactions)
+    {
+        var entry = EntryOf(rows, transactions);
+        // Rows without any entry have term 0, but an entry needs at least term 1.
+        var term = Math.Max(1, rows.Applied.Term);
+        var index = log.Append(term, LogEntryKind.Command, entry);
+        _ = await log.SyncAsync(index);
+        _ = rows.Apply(index, term, entry);
     }
 
     /// <summary>Raises the revision of rows that have no log yet, or shifts their ids.</summary>

@@ -12,6 +12,7 @@ internal static partial class RocksApi
     public static partial nint rocksdb_perfcontext_create();
 
     [LibraryImport(Library)]
+    [SuppressGCTransition]
     public static partial ulong rocksdb_perfcontext_metric(nint context, int metric);
 
     [LibraryImport(Library)]

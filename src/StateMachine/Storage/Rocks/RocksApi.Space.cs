@@ -47,12 +47,21 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_livefiles_storage_info_destroy(nint list);
 
-    /// <summary>Lists the store's files. The next three functions read the list, and the fourth frees it.</summary>
+    /// <summary>Lists the store's files. The following functions read the list, and free it.</summary>
     [LibraryImport(Library)]
     public static partial nint rocksdb_livefiles(nint database);
 
     [LibraryImport(Library)]
     public static partial int rocksdb_livefiles_count(nint files);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_livefiles_column_family_name(nint files, int index);
+
+    [LibraryImport(Library)]
+    public static partial int rocksdb_livefiles_level(nint files, int index);
+
+    [LibraryImport(Library)]
+    public static partial nuint rocksdb_livefiles_size(nint files, int index);
 
     [LibraryImport(Library)]
     public static partial byte* rocksdb_livefiles_smallestkey(nint files, int index, nuint* length);

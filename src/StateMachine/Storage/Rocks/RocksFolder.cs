@@ -2,6 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
+/// <summary>A table file, with its first and last key.</summary>
+internal sealed record TableFile(string Family, int Level, long Bytes, byte[] First, byte[] Last);
+
 /// <summary>The native handles of an open RocksDB database and its column families.</summary>
 internal sealed unsafe class RocksFolder : IDisposable
 {
@@ -191,6 +194,30 @@ internal sealed unsafe class RocksFolder : IDisposable
 
         RocksApi.rocksdb_livefiles_destroy(files);
         return sum;
+    }
+
+    /// <summary>Lists the table files. Those of one level, other than 0, are in key order.</summary>
+    public TableFile[] ListFiles()
+    {
+        var files = RocksApi.rocksdb_livefiles(Handle);
+        var list = new TableFile[RocksApi.rocksdb_livefiles_count(files)];
+        for (var at = 0; at < list.Length; at++)
+        {
+            nuint length;
+            var key = RocksApi.rocksdb_livefiles_smallestkey(files, at, &length);
+            var first = new ReadOnlySpan<byte>(key, (int)length).ToArray();
+            key = RocksApi.rocksdb_livefiles_largestkey(files, at, &length);
+            list[at] = new TableFile(
+                Marshal.PtrToStringUTF8(RocksApi.rocksdb_livefiles_column_family_name(files, at))!,
+                RocksApi.rocksdb_livefiles_level(files, at),
+                (long)RocksApi.rocksdb_livefiles_size(files, at),
+                first,
+                new ReadOnlySpan<byte>(key, (int)length).ToArray()
+            );
+        }
+
+        RocksApi.rocksdb_livefiles_destroy(files);
+        return list;
     }
 
     /// <summary>Rewrites the files of a family, and waits for that.</summary>

@@ -1,4 +1,3 @@
-using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
@@ -165,43 +164,22 @@ public sealed class QueueHeadTests
         await node.AssertVerifiedAsync("n");
     }
 
-    [Theory, Long, InlineData(1), InlineData(2), InlineData(3), InlineData(4)]
-    public async Task Lists_equal_plain_scans_in_old_and_new_views(int seed)
+    [Theory, InlineData("asc", "a z"), InlineData("desc", "z a")]
+    public async Task Old_revision_walks_through_swept_entries_only_once(string order, string keys)
     {
-        const int keys = 1500;
-        var random = new Random(seed);
-        await using var node = await StartAsync();
-        await node.FillAsync("r", keys, _ => "{}");
-        List<IRowReader> views = [];
-        for (var step = 0; step < 200; step++)
-        {
-            await (
-                random.Next(50) switch
-                {
-                    0 => node.FillAsync("r", keys, _ => "{}"),
-                    < 4 => node.SendAsync("DELETE", $"/v1/tables/t/rows?prefix=r&start=r{random.Next(300):d4}"),
-                    < 14 => DeleteAsync(node, random.Next(keys), random.Next(1, 400)),
-                    _ => node.RowAsync($"r{random.Next(keys):d4}", "{}"),
-                }
-            );
-            views.Add(node.Store.Read());
-            for (var read = 0; read < 3; read++)
-            {
-                var view = views[Math.Max(0, step - random.Next(8))];
-                var (range, descending) = (new KeyRange(Bound(), Bound()), random.Next(2) == 0);
-                Assert.Equal(
-                    KeysOf(view.Range("t", range, view.Position.Revision, descending)),
-                    KeysOf(view.List("t", range, view.Position.Revision, descending))
-                );
-            }
-        }
+        await using var node = await StartWithStaleEntriesAsync(unique: false);
+        var old = node.Store.Applied.Revision;
+        node.Store.Settle(long.MaxValue, long.MaxValue, TestContext.Current.CancellationToken);
+        await node.FinishAsync();
 
-        views.ForEach(view => view.Dispose());
+        Assert.Equal(keys, await node.KeysAsync($"index=n&order={order}&rev={old}"));
 
-        byte[] Bound() => random.Next(3) == 0 ? [] : Encoding.UTF8.GetBytes($"r{random.Next(keys):d4}");
-
-        static string KeysOf(IEnumerable<Row> rows) =>
-            string.Join(' ', rows.Select(row => Encoding.UTF8.GetString(row.Key.Span)));
+        using var view = node.Store.Read();
+        var entries = TableIndex.All(view).Single().Index.Entries;
+        Assert.True(view.WasCleared("t", "r0500"u8, since: old - 1, clearedAt: old));
+        Assert.Equal(2, view.List(entries, KeyRange.All, old, descending: false).Count());
+        Assert.Equal(1202, view.Count(entries, KeyRange.All, old));
+        Assert.Equal(1202, view.List(entries, KeyRange.All, old - 1, descending: false).Count());
     }
 
     /// <summary>The index <c>n</c> has the rows a and z, and the entries of a large delete between them.</summary>
