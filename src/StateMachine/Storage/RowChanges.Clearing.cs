@@ -22,7 +22,7 @@ internal sealed partial class RowChanges
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
         if (!Cleared.OverlapsAfter(_stored.Revision, from, to))
         {
-            using var rows = ReadStored();
+            using var rows = new RowReader(ViewOfStored());
             var stored = rows.SizeOf(table, range, maxRows: long.MaxValue, known);
             return revision == _stored.Revision || !range.HasKeys()
                 ? stored
@@ -52,7 +52,7 @@ internal sealed partial class RowChanges
 
         // Count the rows as they were before the entry, and correct that by the entry's own changes. If the
         // index can't tell, the count is null, and adding to it leaves it null.
-        using var rows = ReadStored();
+        using var rows = new RowReader(ViewOfStored());
         return rows.CountFromIndex(table, range, _stored.Revision) + PendingGrowth(rows, table, range).Rows;
     }
 
@@ -104,13 +104,6 @@ internal sealed partial class RowChanges
     {
         _stored = _stored with { Cleared = remaining };
         Cleared = remaining;
-    }
-
-    /// <summary>Reads the rows as they were before this entry.</summary>
-    private RowReader ReadStored()
-    {
-        var before = new AppliedPosition { Revision = _stored.Revision };
-        return new RowReader(new ReadView(database, before, Math.Min(Floor, _stored.Revision), _stored.Cleared));
     }
 
     /// <summary>How this entry's changes of single rows have changed the size of a range.</summary>

@@ -164,7 +164,13 @@ public sealed class LargePartsTests
         return string.Join('\n', store.Apply(store.Applied.Index + 1, 1, entry).Select(DescribeNested));
 
         static string DescribeNested(Outcome outcome) =>
-            outcome is Outcome.Transacted done ? Describe(done with { Results = Flatten(done.Results) }) : $"{outcome}";
+            outcome switch
+            {
+                Outcome.Transacted done => Describe(done with { Results = Flatten(done.Results) }),
+                // Of two puts with equal values, an index with stale entries may name either as the duplicate.
+                Outcome.Failed { Kind: FailureKind.UniqueViolation } failed => $"{failed with { Operation = 0 }}",
+                _ => $"{outcome}",
+            };
 
         static ImmutableArray<OperationResult> Flatten(ImmutableArray<OperationResult> results) =>
             [
