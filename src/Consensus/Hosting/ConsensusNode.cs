@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Hosting;
