@@ -154,6 +154,11 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         {
             using var request = new HttpRequestMessage(method, new Uri(security.AddressOf(url), target));
             security.Authorize(request);
+            if (body is { Id: not null, Promote: null })
+            {
+                // Otherwise this is the request of an earlier raftctl's 'member replace', whose member is not a spare.
+                request.Headers.UserAgent.ParseAdd("raftcluster-node");
+            }
 
             // It counts as failed until it has succeeded, because it may be cancelled.
             var turn = _failures.GetValueOrDefault(url);

@@ -105,7 +105,10 @@ public sealed class MembersTests
         );
         var member = new Member("n9", new Uri("http://127.0.0.1:8009"), new IPEndPoint(IPAddress.Loopback, 7009));
         Assert.Equal(
-            [new MemberChange.Add(member, Promotion.Auto), new MemberChange.Add(member, Promotion.Never)],
+            [
+                new MemberChange.Add(member, Promotion.Auto) { IsVoteExpected = true },
+                new MemberChange.Add(member, Promotion.Never),
+            ],
             asked
         );
     }
@@ -114,6 +117,7 @@ public sealed class MembersTests
     [InlineData(""","promote":"auto"}""", "User-Agent: curl", true)]
     [InlineData(""", "promote": "auto"}""", "Accept: */*", true)]
     [InlineData(""","promote":"auto"}""", "Accept: */*", false)]
+    [InlineData("}", "Accept: */*", false)]
     [InlineData("}", "User-Agent: curl", false)]
     public async Task Promotion_is_stated_unless_an_older_raftctl_sends_it(string end, string header, bool isStated)
     {
@@ -131,7 +135,7 @@ public sealed class MembersTests
         var added = await follower.SendAsync("POST", "/v1/members", New.Replace("}", end), header);
 
         Assert.Equal((isStated, isStated), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
-        Assert.Equal(!isStated && end != "}", asked.IsVoteExpected);
+        Assert.Equal(!isStated && header == "Accept: */*", asked.IsVoteExpected);
     }
 
     [Fact]
