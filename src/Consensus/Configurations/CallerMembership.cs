@@ -36,13 +36,10 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
         // In this order, no configuration lies between the two.
         var commit = progress.Committed;
         var (index, _, settled) = Settled;
-        var members = settled.Members.Where(static member => !member.IsReplica);
         return _reported = new(
             index,
             isIntact && log.TermAt(commit) is { } term ? new LogMark(term, commit) : default,
-            _reported is { } last && last.Index == index
-                ? last.Members
-                : [.. members.Select(static member => ProcessStamp.HashOf(member.Member))]
+            _reported is { } last && last.Index == index ? last.Members : MembersReport.HashesOf(settled)
         )
         {
             Newest = isIntact && Newest is var newest ? new LogMark(newest.Term, newest.Index) : null,

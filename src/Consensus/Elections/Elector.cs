@@ -67,6 +67,9 @@ internal sealed partial class Elector(
     /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
+    /// <summary>Whether a voter has committed a change that this node lacks. No pre-vote counts then.</summary>
+    public Func<Task<bool>>? HasMissedChange { private get; set; }
+
     /// <inheritdoc cref="NodeView.LostLogEnd"/>
     public LogMark? LostLogEnd { private get; init; }
 
@@ -387,7 +390,13 @@ internal sealed partial class Elector(
         }
 
         // Real votes use the response codes of pre-votes too.
-        return reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
+        var isYes = reply.Response == (byte)PreVoteResult.Accepted;
+        if (isYes && poll.Request is { Kind: VoteKind.PreVote, LastIndex: > 0 } && HasMissedChange is { } hasMissed)
+        {
+            isYes = !await hasMissed().WaitAsync(_stopping.Token);
+        }
+
+        return isYes ? Ballot.Yes : Ballot.No;
     }
 
     // Counts and logs a campaign, once, at its first step.

@@ -423,6 +423,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         Callers.Report(isIntact: Rebuild.IsComplete) with
         {
             Leads = Raft.LeadsWithCommit,
+            HadLeader = Contact.LastLeader is not null,
             HasLeader = Raft.LeadsWithCommit || Contact.SinceLastContact < _options.ElectionTimeout,
         };
 
@@ -450,6 +451,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // The floor is what a candidate's log and term must reach to get the vote of a node that was rolled back.
         Elector.Floor = () => RollbackDetector.Floor;
+        Elector.HasMissedChange = Forks.HasMissedChangeAsync;
         // A node with an empty folder votes only to bootstrap a cluster. With that vote it stops being new, and counts
         // as intact.
         Persistent.BeforeVote = Rebuild.MarkEstablished;
@@ -468,6 +470,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Log.LeaderChanged(logger, leader?.Member.Id ?? "nobody", _storage.Votes.Term);
             if (leader is { IsRemote: false })
             {
+                Forks.OnElected();
                 Membership.OnElected();
                 LeadershipChanges.OnElected();
             }

@@ -9,7 +9,7 @@ internal enum ForkVerdict
     /// <summary>Nothing contradicts the configuration.</summary>
     None,
 
-    /// <summary>A voter that it displaces still has a leader. After a real change, that soon ends.</summary>
+    /// <summary>Some voters contradict it. After a real change, that soon ends.</summary>
     Suspected,
 
     Proven,
@@ -23,7 +23,8 @@ internal enum ForkVerdict
 /// <remarks>
 /// Any majority of the voters includes one that has stored the next committed configuration. A majority that was rolled
 /// back lacks it too, but must follow the node that has it. So the voters count only against a configuration that
-/// displaces one of them which is still running, or against a caller that is not a known member.
+/// displaces one of them which is still running, or against a caller that is not a known member. Voters that have
+/// had no leader since they started may include a replaced machine, so they yield to one voter that has the change.
 /// </remarks>
 internal sealed class ForkDetector(
     ConsensusOptions options,
@@ -36,8 +37,24 @@ internal sealed class ForkDetector(
     // A survey outlives a caller that gives up, and a proof still holds when the voters are unreachable later.
     private readonly ConcurrentDictionary<Question, Task<(ForkVerdict Verdict, long At)>> _surveys = [];
 
+    private volatile Task<(bool HasMissed, long At)>? _startupSurvey;
+    private volatile bool _hasLed;
+
+    // The configuration that this node has believed before its first leader. That leader is no evidence against it.
+    private long _awaitedIndex;
+
     /// <summary>What this node reports to the others.</summary>
-    public MembersReport Own => report();
+    public MembersReport Own
+    {
+        get
+        {
+            var own = report();
+            var isCatchingUp = own.Newest?.Index < Volatile.Read(ref _awaitedIndex);
+            return own with { HadLeader = _hasLed || (own.HadLeader && !isCatchingUp) };
+        }
+    }
+
+    public void OnElected() => _hasLed = true;
 
     /// <param name="claim">The other node's report; null for a release that sends none.</param>
     /// <param name="isStranger">Whether this node knows no member of that node's name.</param>
@@ -68,10 +85,82 @@ internal sealed class ForkDetector(
         }
 
         var question = new Question(own.Index, claim.Index, claim.Members.Aggregate(0, HashCode.Combine), isStranger);
-        return (await _surveys.GetOrAdd(question, StartAsync)).Verdict;
+        var (verdict, _) = await _surveys.GetOrAdd(question, StartAsync);
+        if (verdict == ForkVerdict.None && !own.HadLeader)
+        {
+            Volatile.Write(ref _awaitedIndex, claim.Index);
+        }
+
+        return verdict;
 
         async Task<(ForkVerdict, long)> StartAsync(Question asked) =>
             (await SurveyAsync(claim, asked.IsStranger), time.GetTimestamp());
+    }
+
+    /// <summary>Whether a committed configuration seems to be that of a copy of this cluster.</summary>
+    public async Task<bool> IsForkAsync(ConfigurationAt claim) =>
+        await JudgeAsync(
+            new MembersReport(claim.Index, Committed: default, MembersReport.HashesOf(claim.Configuration))
+        ) != ForkVerdict.None;
+
+    /// <summary>Whether a member seems to follow a copy of this cluster that has displaced this node.</summary>
+    public async Task<bool> FollowsCopyAsync(Member member) =>
+        await AskAsync(member) is { } found
+        && members.Find(options.Self.Id) is { } listed
+        && !found.Lists(listed)
+        && await JudgeAsync(found) != ForkVerdict.None;
+
+    /// <summary>
+    /// Whether a voter has committed a move or a removal while this node was down. A replaced machine could form a
+    /// majority with others that have missed it, so a node asks every voter before its first election.
+    /// </summary>
+    public async Task<bool> HasMissedChangeAsync()
+    {
+        if (Own.HadLeader)
+        {
+            return false;
+        }
+
+        // An unresponsive voter takes longer than a poll lasts, so the next polls use the result.
+        var survey = _startupSurvey;
+        if (survey is null || (survey.IsCompleted && IsOutdated(await survey)))
+        {
+            _startupSurvey = survey = StartAsync();
+        }
+
+        return (await survey).HasMissed;
+
+        bool IsOutdated((bool HasMissed, long At) result) =>
+            result.HasMissed || time.GetElapsedTime(result.At) > options.ElectionTimeout * 4;
+
+        async Task<(bool, long)> StartAsync()
+        {
+            var ahead = await Task.WhenAll(members.Current.Voters.Select(IsAheadAsync));
+            return (Array.Exists(ahead, static isAhead => isAhead), time.GetTimestamp());
+        }
+
+        async Task<bool> IsAheadAsync(ConfiguredMember voter) =>
+            await AskAsync(voter.Member) is { Newest: not null } found
+            && found.Index > members.NewestIndex
+            && found.Displaces(Own)
+            && await JudgeAsync(found) != ForkVerdict.Proven;
+    }
+
+    /// <summary>
+    /// Whether this node's move was committed with a voter that another node also knows at that address. Its side may
+    /// then have the only copies of acknowledged writes.
+    /// </summary>
+    public async Task<bool> HasTakenOverAsync(MembersReport other)
+    {
+        if (!Own.Lists(options.Self))
+        {
+            return false;
+        }
+
+        var settled = members.Settled.Configuration;
+        var shared = settled.Voters.Select(voter => voter.Member).Where(other.Lists).ToList();
+        return settled.Voters.Count() - shared.Count < settled.Majority
+            || Array.Exists(await Task.WhenAll(shared.Select(AskAsync)), found => found?.Lists(options.Self) == true);
     }
 
     /// <summary>Whether this node has or promptly finds a leader that has the member at these addresses.</summary>
@@ -118,9 +207,10 @@ internal sealed class ForkDetector(
 
         var waiting = voters.ConvertAll(async voter => (Voter: voter, Report: await AskAsync(voter)));
         var (verdict, isDisputed) = (ForkVerdict.None, isStranger);
+        var (wasActive, hasWitness) = (false, false);
         HashSet<Member> lacking = [];
         HashSet<Member> possible = [.. voters];
-        while (displaced.Count > 0 || (isDisputed && IsMajority(possible)))
+        while (displaced.Count > 0 || (waiting.Count > 0 && isDisputed && IsMajority(possible)))
         {
             var next = await Task.WhenAny(waiting);
             waiting.Remove(next);
@@ -137,19 +227,22 @@ internal sealed class ForkDetector(
             )
             {
                 lacking.Add(voter);
+                wasActive |= found.HadLeader || claim.HasForkedFrom(found);
             }
             else
             {
                 possible.Remove(voter);
+                hasWitness |= found?.Newest is not null && found.Lists(voter);
             }
 
-            if (isDisputed && IsMajority(lacking))
+            if (isDisputed && wasActive && IsMajority(lacking))
             {
                 return ForkVerdict.Proven;
             }
         }
 
-        return verdict;
+        // This is no proof, because a voter that has the change may still start.
+        return isDisputed && !hasWitness && IsMajority(lacking) ? ForkVerdict.Suspected : verdict;
 
         bool IsMajority(HashSet<Member> some) =>
             Array.TrueForAll(known, one => one.Voters.Count(voter => some.Contains(voter.Member)) >= one.Majority);

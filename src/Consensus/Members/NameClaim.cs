@@ -75,10 +75,15 @@ internal sealed partial class NameClaim(
     /// <summary>Called when another node has found a different process at this member's address.</summary>
     public async ValueTask OnDuplicateReportedAsync(MembersReport sender, string message)
     {
-        // After a fork, each side takes the other for the clone. The clone is the one that has left the address.
+        // After a fork, each side takes the other for the clone. The clone is the one that has left the address,
+        // unless it has an original on its side.
         var isClone =
-            (_listedAtStart is { } former && former != options.Self && sender.Lists(former))
-            || (sender.Index >= members.Settled.Index && await forks.JudgeAsync(sender) == ForkVerdict.None);
+            (
+                _listedAtStart is { } former
+                && former != options.Self
+                && sender.Lists(former)
+                && !await forks.HasTakenOverAsync(sender)
+            ) || (sender.Index >= members.Settled.Index && await forks.JudgeAsync(sender) == ForkVerdict.None);
 
         // A read replica whose name was taken joins again, and so waits until the name is free.
         if (isClone && Listed is not { IsReplica: true })

@@ -24,6 +24,16 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
 
     public bool Leads { get; init; }
 
+    /// <summary>Whether it has had a leader since its process started.</summary>
+    public bool HadLeader { get; init; }
+
+    public static ImmutableArray<ulong> HashesOf(ClusterConfiguration configuration) =>
+        [
+            .. configuration
+                .Members.Where(static one => !one.IsReplica)
+                .Select(static one => ProcessStamp.HashOf(one.Member)),
+        ];
+
     public bool Lists(Member member) => Members.Contains(ProcessStamp.HashOf(member));
 
     /// <summary>Whether a member of the other configuration is missing here, or has other addresses.</summary>
@@ -38,7 +48,7 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
             Index,
             Committed.Term,
             Committed.Index,
-            (Newest is null ? 0 : 1) | (HasLeader ? 2 : 0) | (Leads ? 4 : 0),
+            (Newest is null ? 0 : 1) | (HasLeader ? 2 : 0) | (Leads ? 4 : 0) | (HadLeader ? 8 : 0),
             Newest?.Term ?? 0,
             Newest?.Index ?? 0,
             Members.Length,
@@ -60,6 +70,7 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
             Newest = (flags & 1) != 0 ? newest : null,
             HasLeader = (flags & 2) != 0,
             Leads = (flags & 4) != 0,
+            HadLeader = (flags & 8) != 0,
         };
     }
 

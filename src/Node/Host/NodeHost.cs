@@ -253,11 +253,14 @@ internal sealed partial class NodeHost(
                 Product.Version
             );
             LogMemory(log, plan.Heap / BytesPerMiB, plan.Requests / BytesPerMiB);
-            await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
+            var forks = consensus.Core.Forks;
+            await using var announcer = AddressAnnouncer.Start(options, consensus, forks.FollowsCopyAsync, time, log);
             var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
 
             // Serve until a stop is requested, or the cluster removes this node.
-            using var replica = options.Replica ? new ReplicaMembership(options, consensus, time) : null;
+            using var replica = options.Replica
+                ? new ReplicaMembership(options, consensus, forks.IsForkAsync, time)
+                : null;
             var removed = await (
                 replica?.WaitForRemovalAsync(consensus.Removed, api.Node.Freshness, stop.Token)
                 ?? WaitForRemovalAsync(consensus)

@@ -18,13 +18,19 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    private AddressAnnouncer(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
+    private AddressAnnouncer(
+        NodeOptions options,
+        IClusterStatus consensus,
+        Func<Member, Task<bool>> followsCopy,
+        TimeProvider time,
+        ILogger log
+    ) =>
         _running = BackgroundTasks.RunAsync(
             "address announcement",
             OnFailure.Restart,
             async stop =>
             {
-                await RunAsync(options, consensus, time, log);
+                await RunAsync(options, consensus, followsCopy, time, log);
                 await InitialPriority.SetAsync(options, consensus, time, log, stop);
                 await AnnounceZoneAsync(options, consensus, time, stop);
             },
@@ -35,9 +41,10 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
     public static AddressAnnouncer Start(
         NodeOptions options,
         IClusterStatus consensus,
+        Func<Member, Task<bool>> followsCopy,
         TimeProvider time,
         ILogger log
-    ) => new(options, consensus, time, log);
+    ) => new(options, consensus, followsCopy, time, log);
 
     public async ValueTask DisposeAsync()
     {
@@ -46,7 +53,13 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private async Task RunAsync(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log)
+    private async Task RunAsync(
+        NodeOptions options,
+        IClusterStatus consensus,
+        Func<Member, Task<bool>> followsCopy,
+        TimeProvider time,
+        ILogger log
+    )
     {
         using var client = new MembersClient(
             options.Security,
@@ -60,9 +73,15 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
                 var otherMembers = consensus
                     .Status.Members.Select(member => member.Member)
                     .Where(member => member.Id != options.Node);
-                foreach (var apiUrl in otherMembers.Select(member => member.Url).Append(options.Http))
+                foreach (var asked in otherMembers.Append(options.Self))
                 {
-                    var reply = await client.MoveAsync(apiUrl, options, _stopping.Token);
+                    var reply = await client.MoveAsync(asked.Url, options, _stopping.Token);
+                    var isFinal = reply is MembersReply.Done or MembersReply.Rejected { Code: "member-exists" };
+                    if (isFinal && await followsCopy(asked).WaitAsync(_stopping.Token))
+                    {
+                        reply = new MembersReply.Retryable(ExclusionMessages.Forked(options.Node, asked.Id));
+                    }
+
                     if (reply is MembersReply.Done)
                     {
                         LogMoved(log, options.Node, Addresses.Format(options.Http), options.Peer.ToString());

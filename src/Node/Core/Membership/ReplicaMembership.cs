@@ -5,7 +5,12 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Core.Membership;
 
 /// <summary>Ends a running read replica's membership, or notices that the cluster has ended it.</summary>
-internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus consensus, TimeProvider time) : IDisposable
+internal sealed class ReplicaMembership(
+    NodeOptions options,
+    IClusterStatus consensus,
+    Func<ConfigurationAt, Task<bool>> isFork,
+    TimeProvider time
+) : IDisposable
 {
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(50);
@@ -102,7 +107,10 @@ internal sealed class ReplicaMembership(NodeOptions options, IClusterStatus cons
         }
 
         _foreign.Clear();
-        return members.Index < status.Configuration || IsIn(members)
+        return
+            members.Index < status.Configuration
+            || IsIn(members)
+            || await isFork(members.ToConfiguration()).WaitAsync(stop)
             ? null
             : ExclusionMessages.RemovalOf(options.Node, members.ToConfiguration());
     }

@@ -36,8 +36,58 @@ public sealed class ForkTests
     [InlineData(true)]
     public async Task Original_that_has_followed_a_copy_is_rejected_by_the_others(bool isRemoved)
     {
-        // Until the log has a configuration, each node takes the members from its options.
         await using var cluster = await TestCluster.StartAsync(3);
+        await using var fork = TestCluster.Make(0);
+        await ForkAsync(cluster, fork, isRemoved);
+
+        await cluster.StartAsync("n1");
+        await cluster.StartAsync("n2");
+        await cluster.LeaderAsync(Cancellation);
+        await fork.StartAsync("n1");
+        await fork.StartAsync("n3");
+        foreach (var (from, to) in new[] { (cluster["n1"], "n3"), (cluster["n2"], "n3"), (fork["n3"], "n2") })
+        {
+            if (from.Core.Peers.Find(to)?.Link is { } link)
+            {
+                await Eventually.HoldsAsync("the fork is detected", () => IsRejectedAsync(link));
+            }
+        }
+
+        await PutAsync(fork, Durability.Quorum);
+        Assert.False(fork.Stopped("n1").IsCompleted);
+        await PutAsync(cluster, Durability.Quorum);
+        Assert.All(cluster.Nodes, node => Assert.Equal(cluster.Members, node.Status.Members.Select(one => one.Member)));
+        Assert.DoesNotContain(
+            cluster.Running,
+            id => cluster.Stopped(id).IsCompleted || cluster[id].Removed.IsCompleted
+        );
+    }
+
+    [Fact, Long]
+    public async Task Replaced_machine_that_returns_with_a_lagging_voter_exits()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        await using var fork = TestCluster.Make(0);
+        await ForkAsync(cluster, fork, isRemoved: false);
+
+        // Both run before either meets the others.
+        cluster.Tune = options => options with { Failover = FailoverMode.Manual };
+        await cluster.StartAsync("n1");
+        await cluster.StartAsync("n2");
+        await fork.StartAsync("n1");
+        await fork.StartAsync("n3");
+
+        await Eventually.HoldsAsync("the old n1 exits", () => cluster.Stopped("n1").IsCompleted);
+        Assert.True(await cluster["n1"].Core.Forks.HasMissedChangeAsync());
+        await cluster.StopAsync("n1");
+        await cluster["n2"].WaitForAppliedAsync((await PutAsync(fork, Durability.Quorum)).Index, Cancellation);
+        Assert.Equal(fork.Members, cluster["n2"].Status.Members.Select(one => one.Member));
+        Assert.False(fork.Stopped("n1").IsCompleted);
+    }
+
+    private static async Task ForkAsync(TestCluster cluster, TestCluster fork, bool isRemoved)
+    {
+        // Until the log has a configuration, each node takes the members from its options.
         await cluster.ChangeAsync(new MemberChange.Add(TestCluster.NewMember("n4"), Promotion.Never), Cancellation);
         await cluster.ChangeAsync(new MemberChange.Remove("n4"), Cancellation);
         await PutAsync(cluster, Durability.All);
@@ -47,14 +97,19 @@ public sealed class ForkTests
         }
 
         // A copy of n1 forms a majority with n3.
-        await using var fork = TestCluster.Make(0);
-        var (copy, nowhere) = (TestCluster.NewMember("n1"), TestCluster.NewMember("n2"));
+        var copy = TestCluster.NewMember("n1");
         fork.Name(copy, cluster.Members[1], cluster.Members[2]);
         fork.Tune = options => options with { AlternativeAddress = id => id == "n1" ? copy.Peer : null };
         foreach (var id in (string[])["n1", "n3"])
         {
             CopyDirectory(cluster.FolderOf(id), fork.FolderOf(id));
             await fork.StartAsync(id);
+        }
+
+        // With these entries, the originals' logs still look like a prefix after an election.
+        for (var i = 0; i < 5; i++)
+        {
+            await PutAsync(fork, Durability.Quorum);
         }
 
         var move = new MemberChange.Alter("n1")
@@ -73,34 +128,6 @@ public sealed class ForkTests
         await fork["n3"].WaitForAppliedAsync((await PutAsync(fork, Durability.Quorum)).Index, Cancellation);
         await fork.StopAsync("n3");
         await fork.StopAsync("n1");
-
-        // The originals have no leader, and logs that look like a prefix of the fork's.
-        cluster.Tune = options => options with { Failover = FailoverMode.Manual };
-        await cluster.StartAsync("n1");
-        await cluster.StartAsync("n2");
-        await fork.StartAsync(
-            "n1",
-            with: options => options with { Route = to => to.Id == "n2" ? nowhere.Peer : to.Peer }
-        );
-        await fork.StartAsync("n3");
-        foreach (var (from, to) in new[] { (cluster["n1"], "n3"), (cluster["n2"], "n3"), (fork["n3"], "n2") })
-        {
-            if (from.Core.Peers.Find(to)?.Link is { } link)
-            {
-                await Eventually.HoldsAsync("the fork is detected", () => IsRejectedAsync(link));
-            }
-        }
-
-        await Eventually.HoldsAsync(
-            "n1 leads",
-            async () => await cluster["n1"].FailOverAsync(Cancellation) is LeadershipResult.Done
-        );
-        await PutAsync(cluster, Durability.Quorum);
-        Assert.All(cluster.Nodes, node => Assert.Equal(cluster.Members, node.Status.Members.Select(one => one.Member)));
-        Assert.DoesNotContain(
-            cluster.Running,
-            id => cluster.Stopped(id).IsCompleted || cluster[id].Removed.IsCompleted
-        );
     }
 
     private static async Task<bool> IsRejectedAsync(IPeerLink link)
