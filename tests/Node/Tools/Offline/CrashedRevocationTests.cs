@@ -57,7 +57,8 @@ public sealed class CrashedRevocationTests : IDisposable
         await (await OpenAsync()).DisposeAsync();
         using var said = new StringWriter();
 
-        var code = await RecoverCommand.RunAsync(["--data", Data, "--i-accept-data-loss"], said, said);
+        string[] words = ["--data", Data, "--i-accept-data-loss", "--skip-entry", "1"];
+        var code = await RecoverCommand.RunAsync(words, said, said);
 
         Assert.True(code == 0, said.ToString());
         await using var storage = await OpenAsync();
