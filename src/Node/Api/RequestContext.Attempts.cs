@@ -42,6 +42,9 @@ internal readonly record struct Relay(string? Node, long Term, LeaderMark? Mark)
 /// <content>What earlier attempts of the request have done, here or at other nodes.</content>
 internal abstract partial class RequestContext
 {
+    // Null for a request that stays at one node, which keeps reads within their budget of allocations.
+    private Hops? _hops;
+
     public RetrySafety RetrySafety { get; private set; }
 
     public bool IsIdempotent => RetrySafety == RetrySafety.Idempotent;
@@ -57,18 +60,30 @@ internal abstract partial class RequestContext
     public bool IsReplayed => Replay == Replay.OfEarlierRequest;
 
     /// <summary>An error that the write gets unless an outcome is stored under its idempotency key.</summary>
-    public Problem? RejectionUnlessReplayed { get; private set; }
+    public Problem? RejectionUnlessReplayed => _hops?.RejectionUnlessReplayed;
 
-    public Relay Relay { get; private set; }
+    public Relay Relay => _hops?.Relay ?? default;
 
     /// <summary>The conditions under which another node has forwarded this request; null for none.</summary>
-    public ProposalOrigin? Origin { get; set; }
+    public ProposalOrigin? Origin
+    {
+        get => _hops?.Origin;
+        set => HopsFor(value)?.Origin = value;
+    }
 
     /// <summary>The conditions of the attempt that this node is forwarding now; null for none.</summary>
-    public ProposalOrigin? OutgoingOrigin { get; set; }
+    public ProposalOrigin? OutgoingOrigin
+    {
+        get => _hops?.OutgoingOrigin;
+        set => HopsFor(value)?.OutgoingOrigin = value;
+    }
 
     /// <summary>The last node that did nothing with a forwarded attempt; null for none.</summary>
-    public string? DeclinedBy { get; set; }
+    public string? DeclinedBy
+    {
+        get => _hops?.DeclinedBy;
+        set => HopsFor(value)?.DeclinedBy = value;
+    }
 
     /// <summary>
     /// Withholds an incomplete response of a deposed leader, because the forwarding node learns more from its own log.
@@ -99,7 +114,7 @@ internal abstract partial class RequestContext
     public void DiscardStoredOutcome() => Replay = IsReplayed ? Replay.None : Replay;
 
     /// <summary>A site that is not the row's home still responds to the retry of a write that it applied.</summary>
-    public void AcceptOnlyReplay(Problem? rejection) => RejectionUnlessReplayed = rejection;
+    public void AcceptOnlyReplay(Problem? rejection) => (_hops ??= new()).RejectionUnlessReplayed = rejection;
 
     /// <param name="responses">Its responses to forwarded transactions; empty if it got the request itself.</param>
     public void RecordRelay(Member from, ReadOnlySpan<Proposal> responses = default)
@@ -114,6 +129,17 @@ internal abstract partial class RequestContext
             }
         }
 
-        Relay = new Relay(from.Id, term, mark);
+        (_hops ??= new()).Relay = new Relay(from.Id, term, mark);
+    }
+
+    private Hops? HopsFor(object? value) => value is null ? _hops : _hops ??= new();
+
+    private sealed class Hops
+    {
+        public Problem? RejectionUnlessReplayed { get; set; }
+        public Relay Relay { get; set; }
+        public ProposalOrigin? Origin { get; set; }
+        public ProposalOrigin? OutgoingOrigin { get; set; }
+        public string? DeclinedBy { get; set; }
     }
 }
