@@ -205,7 +205,11 @@ internal sealed class ForkDetector(
             return ForkVerdict.None;
         }
 
-        var waiting = voters.ConvertAll(async voter => (Voter: voter, Report: await AskAsync(voter)));
+        // The first handshakes of a process are slow, and may time out although the voter is reachable.
+        var isStarting = !Own.HadLeader;
+        var waiting = voters.ConvertAll(async voter =>
+            (Voter: voter, Report: await AskAsync(voter) ?? (isStarting ? await AskAsync(voter) : null))
+        );
         var (verdict, isDisputed) = (ForkVerdict.None, isStranger);
         var (wasActive, hasWitness) = (false, false);
         HashSet<Member> lacking = [];
