@@ -199,8 +199,11 @@ internal sealed partial class NodeHost(
                 OnCorruption = consensus.Suspect,
                 // A clean stop saves all applied rows, but an earlier crash may have left them behind the commit.
                 LacksEarlierWrites = () =>
-                    (folder.WasLeftOpen || storage.Rows.Applied.Index < storage.CommittedBeforeStart)
-                    && storage.LacksEarlierWrites(),
+                    storage.Rows.LacksAccessChanges
+                    || (
+                        (folder.WasLeftOpen || storage.Rows.Applied.Index < storage.CommittedBeforeStart)
+                        && storage.LacksEarlierWrites()
+                    ),
             };
             await using var api = await StartApiAsync(
                 options,

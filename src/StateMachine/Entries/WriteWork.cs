@@ -36,6 +36,14 @@ public sealed class WriteWork
     public static long Of(ReadOnlyMemory<byte> transaction, IRowReader rows, long max) =>
         Of(Decode(transaction, rows), rows, max);
 
+    /// <summary>The work of deleting some rows of a table one by one.</summary>
+    public static long OfRemoval(IRowReader rows, string table, TableSize size)
+    {
+        var ofOne = new WriteWork(rows, max: 0);
+        ofOne.AddChange(table, size.Bytes / Math.Max(1, size.Rows));
+        return ofOne._sum * size.Rows / OfRow;
+    }
+
     /// <summary>Whether an encoded transaction exceeds a limit. One that can't be split never does.</summary>
     public static bool Exceeds(ReadOnlyMemory<byte> transaction, IRowReader rows, long max)
     {

@@ -50,6 +50,16 @@ public sealed class AccessJournal
                 .SelectMany(static record => record.Transactions),
         ];
 
+    /// <summary>What the entry after these rows did to tokens, as one transaction; null if no journal has it.</summary>
+    /// <exception cref="StorageException">A journal can't be read.</exception>
+    public static byte[]? NextChange(AppliedPosition rows, IEnumerable<string> folders) =>
+        folders
+            .SelectMany(static folder => Read(folder, out _))
+            .Where(record => record.Position.Index == rows.Index + 1 && IsAhead(record.Position, rows))
+            .Select(static record => record.Transactions.SelectMany(static one => TransactionWork.Decode(one)!.Then))
+            .Select(static changes => EntryCodec.EncodeTransaction(Transaction.Of([.. changes])))
+            .FirstOrDefault();
+
     /// <summary>Whether rows have yet to reach a record. A later term or time shows that they never will.</summary>
     internal static bool IsAhead(in AppliedPosition record, in AppliedPosition rows) =>
         record.Index > rows.Index && record.Term >= rows.Term && record.Time >= rows.Time;

@@ -44,7 +44,7 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         }
 
         var store = request.Node.Store;
-        var largeSize = Measure(store, table, range);
+        var largeSize = Measure(request.Node, table, range);
         if (largeSize is null && !NeedsClearing(store))
         {
             return Plan.Propose(OneByOne);
@@ -85,20 +85,22 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         }
 
         using var rows = node.Store.Read();
-        return new RangePlanner(rows, (name, keys) => Measure(node.Store, name, keys)).Plan(transaction) is { } planned
+        return new RangePlanner(rows, (name, keys) => Measure(node, name, keys)).Plan(transaction) is { } planned
             ? Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryCodec.FormatOf(plan.Transaction.Span), planned))
             : plan;
     }
 
     /// <summary>Measures a range. Returns null when it is small enough for its rows to be removed one by one.</summary>
-    internal static KnownSize? Measure(IStateMachine store, string table, KeyRange range)
+    internal static KnownSize? Measure(NodeServices node, string table, KeyRange range)
     {
+        var (store, maxWork) = (node.Store, node.Options.MaxWriteWork);
         KnownSize counted;
         using (var rows = store.Read())
         {
             // Count only up to one row beyond the limit at first, which is enough to recognize a small range.
             var sample = rows.SizeOf(table, range, MaxRowsOneByOne + 1);
-            if (sample is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
+            var isQuick = maxWork == 0 || WriteWork.OfRemoval(rows, table, sample) <= maxWork / 2;
+            if (isQuick && sample is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
             {
                 return null;
             }

@@ -116,7 +116,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
 
         var range = new KeyRange(last.Start, last.End);
         // Measure returns null for a range that is small enough to delete row by row.
-        return RangeRemoval.Measure(request.Node.Store, last.Table, range) is { } size
+        return RangeRemoval.Measure(request.Node, last.Table, range) is { } size
             ? new Clearing(transaction with { Then = [.. first] }, last.Table, range, size)
             : null;
     }

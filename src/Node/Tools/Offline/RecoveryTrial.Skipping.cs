@@ -124,15 +124,19 @@ internal sealed partial class RecoveryTrial
         return result;
     }
 
-    private static void LeaveOut(string folder, LogEntry entry, long revisions)
+    private void LeaveOut(string folder, LogEntry entry, long revisions)
     {
+        long end;
         using (var rows = RowStore.Open(folder))
         {
-            _ = rows.Apply(entry.Index, entry.Term, default);
+            // Skipping an entry must not bring back a token that it has revoked.
+            end = rows.Applied.Revision + revisions;
+            var kept = AccessJournal.NextChange(rows.Applied, AllStores);
+            _ = rows.Apply(entry.Index, entry.Term, kept is null ? null : RevisionRaise.EntryOf(rows, [kept]));
         }
 
         using var replay = HistoryReplay.Open(folder);
-        for (var made = 0; made < revisions; made++)
+        while (replay.Position.Revision < end)
         {
             // One at a time, so that the change log has no gap, which would need a higher state version.
             replay.SkipTo(replay.Position.Revision + 1);

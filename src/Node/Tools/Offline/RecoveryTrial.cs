@@ -68,6 +68,8 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     private SurvivingFolder Chosen => sources[0];
 
+    private IEnumerable<string> AllStores => sources.SelectMany(folder => folder.Stores).Select(store => store.Folder);
+
     /// <returns>Why too little is left for the chosen folder; null if there is enough.</returns>
     /// <exception cref="StorageException">The disk failed, or is full.</exception>
     public string? Run()
@@ -178,8 +180,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     {
         using var view = rows.Read();
         (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
-        var stores = sources.SelectMany(folder => folder.Stores).Select(store => store.Folder);
-        LostAccessChanges = AccessJournal.ChangesAfter(rows.Applied, stores);
+        LostAccessChanges = AccessJournal.ChangesAfter(rows.Applied, AllStores);
         Fork = skips.All(index => index > rows.Applied.Index) ? Revision : Fork;
         var later = new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).ToList();
         if (later.Count > 0 && rows.Applied.Index == Chosen.Last.Index)

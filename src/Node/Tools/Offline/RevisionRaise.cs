@@ -266,6 +266,6 @@ internal static class RevisionRaise
         rows.Apply(rows.Applied.Index + 1, Math.Max(1, rows.Applied.Term), EntryOf(rows, transactions));
 
     // Use the history's time, because this machine's clock may be ahead of the nodes' clocks.
-    private static byte[] EntryOf(RowStore rows, byte[][] transactions) =>
+    public static byte[] EntryOf(RowStore rows, byte[][] transactions) =>
         EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), rows.Applied.Time, [.. transactions]);
 }

@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;

@@ -82,6 +82,16 @@ public sealed class LargeWriteTests
         Assert.Empty(node.Store.Keys(KeyRange.All));
     }
 
+    [Fact]
+    public async Task Small_range_beyond_the_limit_is_cleared_too()
+    {
+        await using var node = await StartAsync();
+        node.Consensus.Do([.. Enumerable.Range(0, 200).Select(static at => Put($"a{at:d4}"))]);
+
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/kv?prefix=a")).Status);
+        Assert.Empty(node.Store.Keys(KeyRange.All));
+    }
+
     private static Task<TestNode> StartAsync() =>
         TestNode.LeaderAsync(static options => options with { MaxWriteWork = 100 });
 }

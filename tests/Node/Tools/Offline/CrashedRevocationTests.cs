@@ -65,6 +65,21 @@ public sealed class CrashedRevocationTests : IDisposable
         Assert.Equal("new", await AcceptedAsync(storage));
     }
 
+    [Fact]
+    public async Task Skipping_a_corrupt_revocation_keeps_the_token_revoked()
+    {
+        await CrashAsync();
+        SalvageTests.FlipEntry(Data, 3);
+        using var said = new StringWriter();
+
+        string[] words = ["--data", Data, "--i-accept-data-loss", "--skip-entry", "3,4"];
+        var code = await RecoverCommand.RunAsync(words, said, said);
+
+        Assert.True(code == 0, said.ToString());
+        await using var storage = await OpenAsync();
+        Assert.Equal("new", await AcceptedAsync(storage));
+    }
+
     private static Operation.Put Create(string name) =>
         new(
             SystemTables.Tokens,

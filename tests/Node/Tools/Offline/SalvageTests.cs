@@ -124,15 +124,11 @@ public sealed class SalvageTests : IDisposable
         new CommitMarker(LocalDisk.Instance, data).Write(last, term: 1);
         FlipEntry(data, 2);
 
-        // The stale revision may be the skipped entry's or the next one's.
-        var isAmbiguous = skipped == "doc";
-        if (isAmbiguous)
-        {
-            await IsRejectedAsync("entry 2 may have made 0 or 1 revisions", "--skip-entry", "2");
-            await IsRejectedAsync("entry 2 may have made", "--skip-entry", "2,3");
-        }
+        // With one revision fewer, the stale condition would match.
+        await IsRejectedAsync("entry 2 may have made 0 or 1 revisions", "--skip-entry", "2");
+        await IsRejectedAsync("entry 2 may have made", "--skip-entry", "2,3");
 
-        var (_, said) = await RunAsync(["--skip-entry", isAmbiguous ? "2:1" : "2"]);
+        var (_, said) = await RunAsync(["--skip-entry", "2:1"]);
         Assert.Contains($"; {races} later", said, StringComparison.Ordinal);
         await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Equal($"{stale + 1}", recovered.Rows.Value("doc"));
@@ -221,7 +217,7 @@ public sealed class SalvageTests : IDisposable
 
     private static string ValueOf(int index) => new Random(index).GetHexString(1000);
 
-    private static void FlipEntry(string data, long index)
+    internal static void FlipEntry(string data, long index)
     {
         var log = Path.Combine(data, "log");
         var record = LogInspector.Read(log).OfType<LogFinding.Written>().Single(one => one.Entry.Index == index);
