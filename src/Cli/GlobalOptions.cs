@@ -76,6 +76,13 @@ internal sealed class GlobalOptions
             Recursive = true,
         };
 
+    internal Option<bool> HedgeWrites { get; } =
+        new("--hedge-writes")
+        {
+            Description = "Resends a late write through a load balancer, which must lead to only one cluster.",
+            Recursive = true,
+        };
+
     internal Option<bool> Json { get; } =
         new("--json") { Description = "Prints JSON, for programs.", Recursive = true };
 
@@ -156,6 +163,7 @@ internal sealed class GlobalOptions
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
             Endpoints = endpoints,
+            HedgeWrites = parsed.GetValue(HedgeWrites),
             OnStateVersionRaised = version =>
                 terminal.Error.WriteLine(
                     $"warning: the cluster's state version has risen to {version}. "

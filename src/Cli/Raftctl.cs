@@ -62,6 +62,7 @@ internal static class Raftctl
             globals.Key,
             globals.SessionFile,
             globals.ReadFrom,
+            globals.HedgeWrites,
             globals.Json,
             globals.Timeout,
             UpCommand.Create(terminal, globals),

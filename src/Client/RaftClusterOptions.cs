@@ -75,6 +75,13 @@ public sealed record RaftClusterOptions
     /// </summary>
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(1200);
 
+    /// <summary>
+    /// Whether to send copies of a late write if the only endpoint is a load balancer. Set it only if that endpoint
+    /// always leads to the same cluster, of release 0.7.0 or later: two sites would each apply the write.
+    /// Default: false.
+    /// </summary>
+    public bool HedgeWrites { get; init; }
+
     /// <summary>How long making one connection may take. Default: 2 seconds.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 

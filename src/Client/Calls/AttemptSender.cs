@@ -48,7 +48,7 @@ internal sealed class AttemptSender(
     internal Task<Attempt> SendAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation) =>
         addresses.FindLearned(endpoint) is { } learned
             ? SendToLearnedAsync(call, endpoint, learned, limits, cancellation)
-        : IsHedged(call, endpoint, limits) && HedgedWrite.Suits(call)
+        : options.HedgeWrites && IsHedged(call, endpoint, limits) && HedgedWrite.Suits(call)
             ? HedgedWrite.SendAsync(call, endpoint, limits, monitor, ExchangeAsync, cancellation)
         : ExchangeAsync(call, endpoint, limits, cancellation);
 

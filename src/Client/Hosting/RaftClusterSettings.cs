@@ -75,6 +75,9 @@ public sealed class RaftClusterSettings
     /// <inheritdoc cref="RaftClusterOptions.Consistency"/>
     public Consistency Consistency { get; set; } = Consistency.Linearizable;
 
+    /// <inheritdoc cref="RaftClusterOptions.HedgeWrites"/>
+    public bool HedgeWrites { get; set; }
+
     /// <inheritdoc cref="RaftClusterOptions.FollowLeader"/>
     public bool FollowLeader { get; set; } = true;
 
@@ -127,6 +130,7 @@ public sealed class RaftClusterSettings
             ConnectTimeout = ConnectTimeout,
             Consistency = Consistency,
             FollowLeader = FollowLeader,
+            HedgeWrites = HedgeWrites,
             ReadFrom = ReadFrom,
             Idempotent = Idempotent,
             GatherWrites = GatherWrites,

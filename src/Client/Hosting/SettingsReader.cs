@@ -29,6 +29,7 @@ internal static class SettingsReader
         ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = ParseTime(text),
         ["Consistency"] = (settings, text) => settings.Consistency = ParseConsistency(text),
         ["FollowLeader"] = (settings, text) => settings.FollowLeader = ParseBoolean(text),
+        ["HedgeWrites"] = (settings, text) => settings.HedgeWrites = ParseBoolean(text),
         ["ReadFrom"] = (settings, text) => settings.ReadFrom = ParseReadFrom(text),
         ["Idempotent"] = (settings, text) => settings.Idempotent = ParseBoolean(text),
         ["GatherWrites"] = (settings, text) => settings.GatherWrites = ParseBoolean(text),

@@ -21,6 +21,7 @@ public sealed class BalancerTests : IDisposable
                 Handler = _endpoint,
                 Time = _time,
                 FollowLeader = false,
+                HedgeWrites = true,
                 Patience = TimeSpan.FromDays(1),
             }
         );
@@ -79,6 +80,23 @@ public sealed class BalancerTests : IDisposable
         _endpoint.Nodes = 1;
         var writing = _client.PutAsync("a", new byte[1], null, Cancellation);
         await AdvanceUntilAsync(() => _endpoint.Probes > 6);
+
+        Respond(0, 201, Written);
+
+        Assert.IsType<PutResult.Written>(await writing);
+        Assert.Single(_endpoint.Requests);
+    }
+
+    /// <summary>The balancer may lead to two sites, which don't share their idempotency keys.</summary>
+    [Fact]
+    public async Task Slow_write_through_a_balancer_is_sent_once_by_default()
+    {
+        var defaults = new RaftClusterOptions { Endpoints = [Script.N1] };
+        using var client = new RaftClusterClient(_client.Options with { HedgeWrites = defaults.HedgeWrites });
+        await AdvanceUntilAsync(() => client.Connection.Monitor.IsBalancer(Script.N1));
+        var writing = client.PutAsync("a", new byte[1], null, Cancellation);
+        var seconds = 0;
+        await AdvanceUntilAsync(() => !_endpoint.Requests.IsEmpty && ++seconds > 4);
 
         Respond(0, 201, Written);
 

@@ -33,6 +33,11 @@ export interface ClientOptions {
   timeout?: number
   /** After how many milliseconds the client leaves a silent node for one that responds. The default is 1,500. */
   silenceTimeout?: number
+  /**
+   * Whether to send copies of a late write if the only URL is a load balancer. Set it only if that URL always leads to
+   * the same cluster, of release 0.7.0 or later: two sites would each apply the write.
+   */
+  hedgeWrites?: boolean
   /** Replaces the global `fetch`. */
   fetch?: typeof fetch
   /** @internal */
@@ -68,6 +73,7 @@ export class Dispatcher {
   readonly timeout: number
   readonly #isView: boolean
   readonly #silenceTimeout: number
+  readonly #hedgesWrites: boolean
   readonly #fetch: typeof fetch
 
   /** The nodes whose last response has shown that they repeat a request's `no-store`. */
@@ -81,6 +87,7 @@ export class Dispatcher {
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
 
     this.#silenceTimeout = silenceTimeout
+    this.#hedgesWrites = view ? view.of.#hedgesWrites : options.hedgeWrites === true
 
     // A browser's fetch fails if it is called as a method of another object.
     this.#fetch = (target, init) => (send ?? fetch)(target, init)
@@ -142,7 +149,7 @@ export class Dispatcher {
       // Each attempt may take longer than the one before, so that a slow response arrives too.
       const idleTimeout = this.#firstIdleTimeout(call, node) + (call.waits ?? sentAt - startedAt)
       const limit = Math.min(idleTimeout, deadline - sentAt)
-      const sending = suitsHedging(call) && !this.nodes.hasAlternative(node)
+      const sending = this.#hedgesWrites && suitsHedging(call) && !this.nodes.hasAlternative(node)
         ? this.#hedgeWrite(call, node, headers, limit, startedAt)
         : this.#attempt(call, node, headers, limit, streams)
       const attempt = await (reader ? this.#track(reader, sending, headers) : sending)

@@ -113,13 +113,24 @@ test('a read leaves a silent node behind a load balancer', async () => {
 
 /** The options for one URL, behind which each probe finds another node. */
 const balanced = (probes = 0) =>
-  ({ nodes: 'http://a', silenceTimeout: 20, probe: () => ok({}, { 'Raft-Node': `n${++probes}` })() })
+  ({ nodes: 'http://a', silenceTimeout: 20, hedgeWrites: true, probe: () => ok({}, { 'Raft-Node': `n${++probes}` })() })
 
 test('a write leaves a silent node behind a load balancer', async () => {
   const { client, each } = scripted([silent, problem(403, 'forbidden'), ok()], balanced())
   await client.kv.put('k', 'v')
   assert.deepEqual([new Set(each('idempotency-key')).size, each('signal')[0].aborted], [1, true])
   assert.match(each('idempotency-repeat')[2], /same-key; hedge$/)
+})
+
+test('a slow write is sent once by default, because a balancer may lead to two sites', async () => {
+  let finish
+  const slow = () => new Promise(resolve => finish = resolve)
+  const { client, sent } = scripted([slow, ok()], { ...balanced(), hedgeWrites: undefined })
+  const writing = client.kv.put('k', 'v')
+  await scripted([silent, silent, ok()], balanced()).client.kv.put('k', 'v')
+  finish(ok()())
+  await writing
+  assert.equal(sent.length, 1)
 })
 
 test('a rejected write is unknown if its copy was lost', async () => {
