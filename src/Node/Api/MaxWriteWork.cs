@@ -19,7 +19,7 @@ internal sealed class MaxWriteWork
             return 0;
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return WriteWork.Of(plan.Transaction, rows, max);
     }
 

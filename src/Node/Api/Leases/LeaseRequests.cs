@@ -44,6 +44,10 @@ internal static class LeaseRequests
         return await Task.WhenAll(ids.Select((id, at) => ShareRenewalAsync(node, id, responses[at], cancellation)));
     }
 
+    /// <summary>Whether this node leads, and has loaded the leases.</summary>
+    public static async ValueTask<bool> LeadsAsync(NodeServices node, CancellationToken cancellation) =>
+        await node.Leases.LeadsAsync(cancellation);
+
     private static async Task<LeaseResponse> ShareRenewalAsync(
         NodeServices node,
         long id,

@@ -209,7 +209,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
     {
         // A caller that is limited to some rows must not keep other rows alive through their lease. Only a leader that
         // has loaded the leases is sure to have those rows, without waiting for the entry that is being applied.
-        if (!await api.Leases.LeadsAsync(step.Deadline.Token))
+        if (!await LeaseRequests.LeadsAsync(api, step.Deadline.Token))
         {
             return LeaderCalls.ForwardToLeader;
         }
