@@ -73,10 +73,8 @@ internal static class HeldRun
         signals.ForwardTo(processes, exited);
         watchdog.Command = process.Id;
         await watchdog.ArmAsync(hold.TimeLeft);
-        await ReportAsync(
-            context,
-            new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
-        );
+        var line = new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id);
+        var reported = ReportAsync(context, line, after: Task.CompletedTask);
 
         // This task ends only when the lock is lost.
         var lost = Task.Delay(Timeout.InfiniteTimeSpan, hold.Lost);
@@ -90,14 +88,14 @@ internal static class HeldRun
             await watchdog.DisposeAsync();
             if (!watchdog.HasFired)
             {
+                await reported;
                 return process.ExitCode;
             }
         }
 
-        await ReportAsync(
-            context,
-            new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
-        );
+        line = new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id);
+        reported = ReportAsync(context, line, after: reported);
+
         // Only one of the two sends SIGTERM, because many programs take a second one as an order to exit at once.
         if (!watchdog.HasFired)
         {
@@ -105,6 +103,7 @@ internal static class HeldRun
         }
 
         await (watchdog.HasFired ? exited : StopAsync(process, processes, exited, grace, context.Terminal.Time));
+        await reported;
         return null;
     }
 
@@ -173,10 +172,15 @@ internal static class HeldRun
     }
 
     /// <summary>Reports an event on standard error, with --json only. Standard output belongs to the command.</summary>
-    private static Task ReportAsync(CommandContext context, HoldLine line) =>
-        context.Json
-            ? context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine))
-            : Task.CompletedTask;
+    private static async Task ReportAsync(CommandContext context, HoldLine line, Task after)
+    {
+        if (context.Json)
+        {
+            // A full pipe blocks the writing thread, which must not be the one that supervises the command.
+            await after.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine));
+        }
+    }
 
     private static ProcessStartInfo StartInfoOf(CommandContext context, Hold hold, string mark, string[] command)
     {
