@@ -45,7 +45,9 @@ internal sealed partial class ElectionRules
         // The voter may have heard the leader just after this node did, and a frozen leader keeps the poll open until
         // its deadline. The pause leaves the next rank its turn.
         poll.Add(voter, ballot);
-        return (poll.PreVote ?? poll).Kind == PollKind.PreVote && ballot == Ballot.No ? _slot * 1.5 : null;
+        var mayAgreeLater = (poll.PreVote ?? poll).Kind == PollKind.PreVote && ballot == Ballot.No;
+        var mayReconnect = poll.Kind == PollKind.Vote && ballot == Ballot.Unreachable;
+        return mayAgreeLater || mayReconnect ? _slot * 1.5 : null;
     }
 
     private string[] OthersIn(in NodeView view) => [.. view.Voters.Where(voter => voter != self)];
