@@ -78,11 +78,14 @@ internal abstract partial class RequestContext
         set => HopsFor(value)?.OutgoingOrigin = value;
     }
 
-    /// <summary>The last node that did nothing with a forwarded attempt; null for none.</summary>
-    public string? DeclinedBy
+    /// <summary>How many forwarded attempts in a row that leader has done nothing with.</summary>
+    public int DeclinesBy(Member leader) => _hops is { } hops && hops.DeclinedBy == leader.Id ? hops.Declines : 0;
+
+    public void RecordFailedAttempt(Member leader, bool isDeclined)
     {
-        get => _hops?.DeclinedBy;
-        set => HopsFor(value)?.DeclinedBy = value;
+        var hops = _hops ??= new();
+        hops.Declines = isDeclined ? DeclinesBy(leader) + 1 : 0;
+        hops.DeclinedBy = leader.Id;
     }
 
     /// <summary>
@@ -141,5 +144,6 @@ internal abstract partial class RequestContext
         public ProposalOrigin? Origin { get; set; }
         public ProposalOrigin? OutgoingOrigin { get; set; }
         public string? DeclinedBy { get; set; }
+        public int Declines { get; set; }
     }
 }

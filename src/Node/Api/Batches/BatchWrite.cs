@@ -14,6 +14,7 @@ internal static class BatchWrite
     public const int MaximumItems = 1024;
 
     private static readonly Decision _undecided = new(new Proposal.NotLeader(), Rejection: null);
+    private static readonly TimeSpan _transferPollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
     /// <returns>The first error; null if all items are valid.</returns>
@@ -173,6 +174,11 @@ internal static class BatchWrite
             var isRemainder = open.Length < items.Length;
             if (open.Length == 0 || (isRemainder && request.Options.IsForwarded))
             {
+                if (open.Length > 0 && await ResumesLeadingAsync(request, deadline))
+                {
+                    continue;
+                }
+
                 break;
             }
 
@@ -248,6 +254,35 @@ internal static class BatchWrite
         return await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } problem
             ? new Result.Rejected(problem)
             : null;
+    }
+
+    /// <summary>
+    /// Waits for the end of a leadership transfer that has interrupted a forwarded batch. The forwarding node can take
+    /// over the remainder only once the term is over.
+    /// </summary>
+    /// <returns>Whether this node accepts writes again, in time.</returns>
+    private static async ValueTask<bool> ResumesLeadingAsync(RequestContext request, Deadline deadline)
+    {
+        var consensus = request.Node.Consensus;
+        while (
+            request.Origin is { Attempt: not 0 } origin
+            && consensus.LedTerm == origin.Term
+            && !deadline.IsExpired
+            && !request.Node.Health.Ending.IsCancellationRequested
+        )
+        {
+            await consensus.WaitForChangeAsync(
+                consensus.Leadership.Leader,
+                _transferPollInterval,
+                CancellationToken.None
+            );
+            if (await consensus.LeadsSoonAsync(deadline.Token))
+            {
+                return !deadline.IsExpired;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>Stores the decisions on the items that were tried.</summary>

@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal readonly struct ForwardAttempt : IDisposable
 {
+    private const int MaxSkewDoublings = 30;
+
     /// <summary>A request with less time can't make a second attempt, so its deadline allows for clock skew.</summary>
     private static readonly TimeSpan _timeForTwoAttempts = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _clockSkew = TimeSpan.FromSeconds(1);
@@ -29,11 +31,16 @@ internal readonly struct ForwardAttempt : IDisposable
         {
             // During an election, the current term may be ahead of the known leader's, so the applied term comes first.
             // If the leader declines, either that term is too old, or the leader's clock is ahead.
-            var allowed = left > TimeSpan.Zero && left < _timeForTwoAttempts ? left + _clockSkew : left;
-            _watch =
-                request.DeclinedBy == leader.Id
-                    ? node.Consensus.WatchAttempt(node.Consensus.Leadership.Term, timeLeft: null, firstPart, parts)
-                    : node.Consensus.WatchAttempt(node.Store.Applied.Term, allowed, firstPart, parts);
+            var declines = request.DeclinesBy(leader);
+            var term = declines == 0 ? node.Store.Applied.Term : node.Consensus.Leadership.Term;
+            var skew = declines switch
+            {
+                0 when left > TimeSpan.Zero && left < _timeForTwoAttempts => _clockSkew,
+                0 when request.Options.Wait == TimeSpan.Zero && request.TimeToStart > TimeSpan.Zero => _clockSkew,
+                0 or 1 => TimeSpan.Zero,
+                _ => _clockSkew * (1 << Math.Min(declines - 2, MaxSkewDoublings)),
+            };
+            _watch = node.Consensus.WatchAttempt(term, left + skew, firstPart, parts);
         }
 
         request.OutgoingOrigin = _watch?.Origin;

@@ -35,6 +35,9 @@ internal abstract class ForwardedProposal
     /// <summary>Whether a part of the request is applied, so that the request itself must not be forwarded.</summary>
     public bool IsRemainder { get; init; }
 
+    /// <summary>Whether <see cref="TryAsync"/> could build the transactions, even if it could not send them.</summary>
+    public bool HasTransactions { get; private set; }
+
     /// <summary>Forwards the transactions, if that is possible.</summary>
     /// <returns>
     /// How forwarding ended; null if this path can't be used. Then nothing was changed, and the request itself may be
@@ -47,6 +50,7 @@ internal abstract class ForwardedProposal
             return null;
         }
 
+        HasTransactions = true;
         using var attempt = new ForwardAttempt(request, leader, deadline, firstPart: 0, transactions.Count);
         var responses = await request.Node.WriteThrottle.ProposeToAsync(request, leader, transactions, attempt.Limit);
         if (responses is null)

@@ -90,7 +90,10 @@ internal static class Forwarding
             var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
             if (proposed is null && proposal is { IsRemainder: true })
             {
-                return new Result.NotLeader();
+                // The connection to a new leader may not be ready yet.
+                return proposal.HasTransactions
+                    ? await BackOffAsync(request, leader, tries, deadline)
+                    : new Result.NotLeader();
             }
 
             var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline, proposal);
@@ -101,7 +104,7 @@ internal static class Forwarding
                 return _relayed;
             }
 
-            request.DeclinedBy = forwarded == Forwarded.NothingDone ? leader.Id : null;
+            request.RecordFailedAttempt(leader, isDeclined: forwarded == Forwarded.NothingDone);
             if (forwarded is Forwarded.NothingDone or Forwarded.Discarded || !request.MayChange)
             {
                 return await BackOffAsync(request, leader, tries, deadline);

@@ -23,7 +23,7 @@ internal static class TableDispatch
         {
             if (FindLeaderless(call) is { } table)
             {
-                return ServeLeaderlessAsync(call, table);
+                return call.Api.LeaderlessRows.ServeRowsAsync(call, table);
             }
 
             return call.Api.SharedRows.TryServeAtHome(call, local) is { } atHome ? new ValueTask(atHome) : local(call);
@@ -52,17 +52,6 @@ internal static class TableDispatch
         return UnknownTable(call) is { } name ? DispatchByNewestDefinitionAsync(call, name, leader) : leader(call);
     }
 
-    // A follower that does not know the table yet forwards a write as one for the log.
-    private static ValueTask ServeLeaderlessAsync(Call call, Table table) =>
-        call.Origin is null ? call.Api.LeaderlessRows.ServeRowsAsync(call, table) : BypassLogAsync(call, table);
-
-    private static async ValueTask BypassLogAsync(Call call, Table table) =>
-        await (
-            await LeaderChecks.TryBypassLogAsync(call)
-                ? call.Api.LeaderlessRows.ServeRowsAsync(call, table)
-                : call.RespondAsync(new Result.NotLeader())
-        );
-
     private static bool HasValidTableName(Call call, out string name) => TablePath.Read(call, out name) is null;
 
     /// <summary>The name of the request's first option for tables without a leader; null if it has none.</summary>
@@ -89,7 +78,11 @@ internal static class TableDispatch
     private static async ValueTask DispatchByNewestDefinitionAsync(Call call, string name, Handler leader)
     {
         var table = await RequestRouter.FindNewestAsync(call, name);
-        await (table is { Definition.Leaderless: not null } ? ServeLeaderlessAsync(call, table) : leader(call));
+        await (
+            table is { Definition.Leaderless: not null }
+                ? call.Api.LeaderlessRows.ServeRowsAsync(call, table)
+                : leader(call)
+        );
     }
 
     /// <summary>The table in the path, when it has no leader as far as this node knows.</summary>
@@ -117,7 +110,7 @@ internal static class TableDispatch
         }
         else if (table.Definition.Leaderless is not null)
         {
-            await ServeLeaderlessAsync(call, table);
+            await call.Api.LeaderlessRows.ServeRowsAsync(call, table);
         }
         else if (!table.Definition.Sites.IsEmpty && IsAboutConflicts(call))
         {

@@ -77,6 +77,29 @@ public sealed class LostResponseTests : IAsyncLifetime
         Assert.Equal([1, 2], items.Skip(1).Select(item => item.GetProperty("value").GetInt32()));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Forwarded_batch_outlasts_a_leadership_transfer(bool isTransferred)
+    {
+        var proposed = 0;
+        _leader.Consensus.LeadsSoon = true;
+        _leader.Consensus.Answer = _ =>
+        {
+            if (++proposed == 3 && isTransferred)
+            {
+                Elect(_follower);
+            }
+
+            return proposed == 2 ? new Proposal.NotLeader() : null;
+        };
+
+        var response = await _follower.SendAsync("POST", "/v1/batch", $$"""{"items":[{{Add}},{{Add}}]}""", Json);
+
+        var items = response.Json.GetProperty("items").EnumerateArray();
+        Assert.Equal([1, 2], items.Select(item => item.GetProperty("value").GetInt32()));
+    }
+
     [Fact]
     public async Task Range_delete_of_etcd_reports_what_a_frozen_leader_removed()
     {
@@ -88,15 +111,20 @@ public sealed class LostResponseTests : IAsyncLifetime
         Assert.Equal("1", (await FailOverDuringAsync(sent)).Json.GetProperty("deleted").GetString());
     }
 
-    [Fact]
-    public async Task Write_that_may_have_bypassed_the_log_stays_unknown()
+    [Theory]
+    [InlineData("PUT", "/v1/tables/new/rows/a", "{}")]
+    [InlineData("POST", "/v1/txn", """{"then":[{"op":"add","table":"new","key":"a","column":"n","by":1}]}""")]
+    public async Task Write_that_may_have_bypassed_the_log_stays_unknown(string method, string target, string body)
     {
+        const string Sums = """
+            {"leaderless":{},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}
+            """;
         using var replaced = new CancellationTokenSource();
         _follower.Consensus.Replaced = replaced.Token;
         _follower.Consensus.IsCutOff = true;
-        await _leader.SendAsync("PUT", "/v1/tables/new", """{"leaderless":{}}""", Json);
+        await _leader.SendAsync("PUT", "/v1/tables/new", Sums, Json);
         _leader.Consensus.AfterProposal = FreezeAsync;
-        var sent = _follower.SendAsync("PUT", "/v1/tables/new/rows/a", "{}", Json);
+        var sent = _follower.SendAsync(method, target, body, Json);
         await Task.WhenAny(_frozen.Task, sent);
 
         _follower.Consensus.Reconnect();

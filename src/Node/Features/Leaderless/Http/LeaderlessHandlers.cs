@@ -7,38 +7,52 @@ namespace RaftCluster.Node.Features.Leaderless;
 
 internal sealed class LeaderlessHandlers : ILeaderlessHandlers
 {
-    public ValueTask ServeRowsAsync(Call call, Table table) =>
-        ReplicaParameters.RejectHedge(call) is { } hedged
-            ? call.RejectAsync(hedged)
-            : (call.Route!.NamesOneItem, call.Method) switch
-            {
-                (true, "PUT") => LeaderlessRowEndpoint.PutAsync(call, table),
-                (true, "PATCH") => LeaderlessRowEndpoint.PatchAsync(call, table),
-                (true, "DELETE") => LeaderlessRowEndpoint.DeleteAsync(call, table),
-                (true, _) => LeaderlessRowEndpoint.GetAsync(call, table),
-                (false, "POST") => LeaderlessRowEndpoint.PutAsync(call, table, key: null),
-                (false, "DELETE") => call.RejectAsync(TableChecks.NoRangeDelete(table)),
-                (false, _) => LeaderlessRowsEndpoint.GetAsync(call, table),
-            };
+    public ValueTask ServeRowsAsync(Call call, Table table) => AdmitAsync(call, table, DispatchAsync);
 
-    public Task? TryTransact(Call call, TransactionInput input, byte[] body)
-    {
-        if (ReplicaTransaction.TableOf(call, input) is not { } table)
-        {
-            return null;
-        }
-
-        var response = (ReplicaParameters.RejectHedge(call) ?? RequestBody.ReserveForDefaults(call, table))
-            is { } problem
-            ? call.RejectAsync(problem)
-            : ReplicaTransaction.RunAsync(call, table, input, body, ReplicaParameters.RetryInfoOf(call));
-        return response.AsTask();
-    }
+    public Task? TryTransact(Call call, TransactionInput input, byte[] body) =>
+        ReplicaTransaction.TableOf(call, input) is { } table
+            ? AdmitAsync(call, (table, input, body), TransactAsync).AsTask()
+            : null;
 
     public ValueTask PlaceMemberAsync(Call call, string member, Dictionary<string, string> fields, byte[] body) =>
         ReadPlacement(member, fields, out var zone, out var weight) is { } error
             ? call.RejectAsync(error)
             : PlacementRequests.SetMemberAsync(call, member, zone, weight, body);
+
+    /// <summary>Every request for rows passes here, because the log can't keep it from being applied twice.</summary>
+    private static ValueTask AdmitAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
+        ReplicaParameters.RejectHedge(call) is { } hedged ? call.RejectAsync(hedged)
+        : call.Origin is null ? serve(call, target)
+        : BypassLogAsync(call, target, serve);
+
+    // A follower that does not know the table yet forwards a write as one for the log.
+    private static async ValueTask BypassLogAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
+        await (
+            await LeaderChecks.TryBypassLogAsync(call) ? serve(call, target) : call.RespondAsync(new Result.NotLeader())
+        );
+
+    private static ValueTask DispatchAsync(Call call, Table table) =>
+        (call.Route!.NamesOneItem, call.Method) switch
+        {
+            (true, "PUT") => LeaderlessRowEndpoint.PutAsync(call, table),
+            (true, "PATCH") => LeaderlessRowEndpoint.PatchAsync(call, table),
+            (true, "DELETE") => LeaderlessRowEndpoint.DeleteAsync(call, table),
+            (true, _) => LeaderlessRowEndpoint.GetAsync(call, table),
+            (false, "POST") => LeaderlessRowEndpoint.PutAsync(call, table, key: null),
+            (false, "DELETE") => call.RejectAsync(TableChecks.NoRangeDelete(table)),
+            (false, _) => LeaderlessRowsEndpoint.GetAsync(call, table),
+        };
+
+    private static ValueTask TransactAsync(Call call, (Table Table, TransactionInput Input, byte[] Body) write) =>
+        RequestBody.ReserveForDefaults(call, write.Table) is { } problem
+            ? call.RejectAsync(problem)
+            : ReplicaTransaction.RunAsync(
+                call,
+                write.Table,
+                write.Input,
+                write.Body,
+                ReplicaParameters.RetryInfoOf(call)
+            );
 
     private static Problem? ReadPlacement(
         string id,
