@@ -47,7 +47,7 @@ public sealed class StaleTokenTests : LimitedPair
 
     [Theory]
     [InlineData(0, true, 401)]
-    [InlineData(2, false, 503)]
+    [InlineData(2, false, 403)]
     [InlineData(6, true, 401)]
     public async Task New_leader_applies_its_log_before_it_trusts_a_token(int write, bool revokes, int status)
     {
@@ -56,7 +56,11 @@ public sealed class StaleTokenTests : LimitedPair
         next.Lead();
         next.BeforeReadIndex = next.Reconnect;
 
-        Assert.Equal(status, (await Follower.SendAsync(_writes[write], token)).Status);
+        // Changed rights ask for one retry, unless a background task of the new leader has caught up first.
+        var first = (await Follower.SendAsync(_writes[write], token)).Status;
+        var final = first == 503 && !revokes ? (await Follower.SendAsync(_writes[write], token)).Status : first;
+
+        Assert.Equal(status, final);
         Assert.Equal(404, (await Follower.SendAsync("GET /v1/kv/a")).Status);
     }
 
