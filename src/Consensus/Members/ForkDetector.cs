@@ -140,7 +140,7 @@ internal sealed class ForkDetector(
         }
 
         async Task<bool> IsAheadAsync(ConfiguredMember voter) =>
-            await AskAsync(voter.Member) is { Newest: not null } found
+            await AskWithinAsync(voter.Member, options.ElectionTimeout * 3) is { Newest: not null } found
             && found.Index > members.NewestIndex
             && found.Displaces(Own)
             && await JudgeAsync(found) != ForkVerdict.Proven;
@@ -172,14 +172,15 @@ internal sealed class ForkDetector(
         }
 
         var voters = members.Current.Voters.Where(voter => voter.Id != member.Id);
-        var reports = voters.Select(voter => AskAsync(voter.Member)).ToList();
-        await ((Task)Task.WhenAll(reports))
-            .WaitAsync(options.ElectionTimeout, time)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return reports.Exists(asked =>
-            asked is { IsCompletedSuccessfully: true, Result: { Leads: true, IsNewest: true } leader }
-            && leader.Lists(member)
-        );
+        var reports = await Task.WhenAll(voters.Select(voter => AskWithinAsync(voter.Member, options.ElectionTimeout)));
+        return Array.Exists(reports, found => found is { Leads: true, IsNewest: true } && found.Lists(member));
+    }
+
+    private async Task<MembersReport?> AskWithinAsync(Member voter, TimeSpan timeout)
+    {
+        var asking = AskAsync(voter);
+        await ((Task)asking).WaitAsync(timeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return asking.IsCompletedSuccessfully ? await asking : null;
     }
 
     private bool HasExpired(Task<(ForkVerdict Verdict, long At)> survey) =>
@@ -212,6 +213,7 @@ internal sealed class ForkDetector(
         );
         var (verdict, isDisputed) = (ForkVerdict.None, isStranger);
         var (wasActive, hasWitness) = (false, false);
+        HashSet<Member> confirming = [];
         HashSet<Member> lacking = [];
         HashSet<Member> possible = [.. voters];
         while (displaced.Count > 0 || (waiting.Count > 0 && isDisputed && IsMajority(possible)))
@@ -219,6 +221,14 @@ internal sealed class ForkDetector(
             var next = await Task.WhenAny(waiting);
             waiting.Remove(next);
             var (voter, found) = await next;
+
+            // The rest can't outvote such a majority, and a voter that was removed because it hangs never responds.
+            var confirms = found?.Index == claim.Index && found.Members.SequenceEqual(claim.Members);
+            if (confirms && confirming.Add(voter) && IsMajority(confirming))
+            {
+                return ForkVerdict.None;
+            }
+
             if (displaced.Remove(voter) && found?.Lists(voter) == true)
             {
                 isDisputed = true;

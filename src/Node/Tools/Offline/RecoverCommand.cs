@@ -203,7 +203,7 @@ internal static class RecoverCommand
 
             if (entry is { Revisions: > 0 } or { Content: SkippedEntry.Unreadable })
             {
-                yield return $"a conditional write that was rejected because of entry {entry.Index} now succeeds";
+                yield return $"a conditional write that was rejected because of entry {entry.Index} may now succeed";
             }
         }
 

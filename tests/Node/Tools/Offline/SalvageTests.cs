@@ -136,7 +136,7 @@ public sealed class SalvageTests : IDisposable
 
     [Theory, Long]
     [InlineData(1, true, "2", "1 (estimated); 0 later", "9")]
-    [InlineData(1, true, "2", "rejected because of entry 2 now succeeds", "9")]
+    [InlineData(1, true, "2", "rejected because of entry 2 may now succeed", "9")]
     [InlineData(3, true, "2", "3 (estimated); 0 later", "9")]
     [InlineData(40, false, "2", "40; 0 later", "9")]
     [InlineData(40, true, "2:40", "40; 0 later", "9")]
