@@ -71,7 +71,7 @@ public sealed class FeederTests
     [Fact, Long]
     public async Task Replica_that_reaches_only_its_feeder_reports_that()
     {
-        await using var cluster = await StartAsync(1);
+        await using var cluster = await TestCluster.StartAsync(1);
         await JoinAsync(cluster, "r2", "far");
         await AssertAllReadAWriteAsync(cluster);
         await JoinAsync(cluster, "r1", "far", WithoutRouteTo("n1"));

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 
@@ -83,6 +85,36 @@ public sealed class ForkTests
         await cluster["n2"].WaitForAppliedAsync((await PutAsync(fork, Durability.Quorum)).Index, Cancellation);
         Assert.Equal(fork.Members, cluster["n2"].Status.Members.Select(one => one.Member));
         Assert.False(fork.Stopped("n1").IsCompleted);
+    }
+
+    [Fact, Long]
+    public async Task Learner_that_missed_a_removal_does_not_wait_for_the_hung_voter()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        await cluster.JoinAsync("n4", Promotion.Never, Cancellation);
+        await cluster["n4"].WaitForAppliedAsync((await PutAsync(cluster, Durability.All)).Index, Cancellation);
+        await cluster.StopAsync("n4");
+        var removal = await cluster.ChangeAsync(new MemberChange.Remove("n3"), Cancellation);
+        await cluster["n1"].WaitForAppliedAsync(removal.Index, Cancellation);
+        await cluster["n2"].WaitForAppliedAsync(removal.Index, Cancellation);
+        using var hung = new TcpListener(IPAddress.Loopback, 0);
+        hung.Start();
+        var address = new PeerAddress("127.0.0.1", ((IPEndPoint)hung.LocalEndpoint).Port);
+
+        await cluster.StartAsync(
+            "n4",
+            with: options =>
+                options with
+                {
+                    ElectionTimeout = TimeSpan.FromMinutes(30),
+                    Route = to => to.Id == "n3" ? address : to.Peer,
+                }
+        );
+
+        await Eventually.HoldsAsync(
+            "n4 catches up",
+            () => cluster["n4"].Status.Members.All(one => one.Member.Id != "n3")
+        );
     }
 
     private static async Task ForkAsync(TestCluster cluster, TestCluster fork, bool isRemoved)
