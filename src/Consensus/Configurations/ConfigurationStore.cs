@@ -102,11 +102,12 @@ internal sealed class ConfigurationStore
     /// <exception cref="LogDamageException">The file is missing, or is an older copy.</exception>
     public void RequireCurrent(ConfigurationMarker marker, SegmentedLog log)
     {
+        var (index, checkedTerm) = marker.Read();
         var unknown = log
             .ConfigurationsAtStart.Where(entry => log.TermAt(entry.Index) == entry.Term)
             .Except(_known.Select(known => (known.Index, known.Term)))
             .Select(entry => entry.Index)
-            .Append(marker.Read().Index)
+            .Append(index)
             .Max();
         if (unknown > _known[0].Index)
         {
@@ -118,7 +119,7 @@ internal sealed class ConfigurationStore
             );
         }
 
-        (_marker, _checkedTerm) = (marker, marker.Read().CheckedTerm);
+        (_marker, _checkedTerm) = (marker, checkedTerm);
     }
 
     /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>

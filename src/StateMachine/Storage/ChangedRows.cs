@@ -12,10 +12,6 @@ internal sealed class ChangedRows : IPastRows
     /// <summary>With more changes than this, the history is scanned instead.</summary>
     private const int MaxChanges = 16_384;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> _keyOrder = Comparer<ReadOnlyMemory<byte>>.Create(
-        static (left, right) => left.Span.SequenceCompareTo(right.Span)
-    );
-
     private readonly HistoryLookup _history;
 
     // The keys of the changed rows, with their table, in the order of the scan.
@@ -43,7 +39,7 @@ internal sealed class ChangedRows : IPastRows
             _rowKeys.Reverse();
         }
 
-        int IndexOf(byte[] bound) => rowKeys.BinarySearch(bound, _keyOrder) is var at && at < 0 ? ~at : at;
+        int IndexOf(byte[] bound) => rowKeys.BinarySearch(bound, KeysByBytes.Instance) is var at && at < 0 ? ~at : at;
     }
 
     public ReadOnlySpan<byte> StoredKey => _rowKeys[_index].Span;
@@ -76,7 +72,7 @@ internal sealed class ChangedRows : IPastRows
         }
 
         var rowKeys = new List<ReadOnlyMemory<byte>>(found);
-        rowKeys.Sort(_keyOrder);
+        rowKeys.Sort(KeysByBytes.Instance);
         return rowKeys;
     }
 

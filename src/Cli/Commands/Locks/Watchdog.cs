@@ -167,9 +167,9 @@ internal sealed class Watchdog(Terminal terminal, TimeSpan grace, TimeSpan grace
         }
 
         // A shell that is slow or paused finds the lines before it fires, so it need not delay this process.
-        using var patience = new CancellationTokenSource();
-        var reading = output.ReadAsync(new byte[1], patience.Token).AsTask();
-        patience.CancelAfter(_startupTime / 4);
+        using var timeout = new CancellationTokenSource();
+        var reading = output.ReadAsync(new byte[1], timeout.Token).AsTask();
+        timeout.CancelAfter(_startupTime / 4);
         await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (reading.IsCompletedSuccessfully && await reading > 0)
         {
