@@ -54,6 +54,8 @@ internal sealed class ForkDetector(
         }
     }
 
+    private TimeSpan TimeoutForVoter => options.ElectionTimeout * 3;
+
     public void OnElected() => _hasLed = true;
 
     /// <param name="claim">The other node's report; null for a release that sends none.</param>
@@ -140,7 +142,7 @@ internal sealed class ForkDetector(
         }
 
         async Task<bool> IsAheadAsync(ConfiguredMember voter) =>
-            await AskWithinAsync(voter.Member, options.ElectionTimeout * 3) is { Newest: not null } found
+            await AskWithinAsync(voter.Member, TimeoutForVoter) is { Newest: not null } found
             && found.Index > members.NewestIndex
             && found.Displaces(Own)
             && await JudgeAsync(found) != ForkVerdict.Proven;
@@ -218,7 +220,17 @@ internal sealed class ForkDetector(
         HashSet<Member> possible = [.. voters];
         while (displaced.Count > 0 || (waiting.Count > 0 && isDisputed && IsMajority(possible)))
         {
-            var next = await Task.WhenAny(waiting);
+            // One voter has the change, and too few are left to disprove it.
+            var isConfirmed = confirming.Count > 0 && !IsMajority(possible);
+            var timeout = isConfirmed ? TimeoutForVoter : Timeout.InfiniteTimeSpan;
+            var responding = Task.WhenAny(waiting);
+            await ((Task)responding).WaitAsync(timeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!responding.IsCompleted)
+            {
+                break;
+            }
+
+            var next = await responding;
             waiting.Remove(next);
             var (voter, found) = await next;
 
