@@ -77,11 +77,7 @@ internal sealed class GlobalOptions
         };
 
     internal Option<bool> HedgeWrites { get; } =
-        new("--hedge-writes")
-        {
-            Description = "Resends a late write through a load balancer, which must lead to only one cluster.",
-            Recursive = true,
-        };
+        new("--hedge-writes") { Description = "Resends a late write through a load balancer.", Recursive = true };
 
     internal Option<bool> Json { get; } =
         new("--json") { Description = "Prints JSON, for programs.", Recursive = true };

@@ -76,8 +76,8 @@ public sealed record RaftClusterOptions
     public TimeSpan SilenceTimeout { get; init; } = TimeSpan.FromMilliseconds(1200);
 
     /// <summary>
-    /// Whether to send copies of a late write if the only endpoint is a load balancer. Set it only if that endpoint
-    /// always leads to the same cluster, of release 0.7.0 or later: two sites would each apply the write.
+    /// Whether to send copies of a late write if the only endpoint is a load balancer. Only one cluster can apply
+    /// them. The first write may cost an extra request, and so does each write to a node before release 0.7.0.
     /// Default: false.
     /// </summary>
     public bool HedgeWrites { get; init; }

@@ -89,7 +89,7 @@ internal static class Overview
           --cert-key <file>       Its key (RAFT_CERT_KEY)
           --session-file <file>   Keeps a session between commands (RAFT_SESSION_FILE)
           --read-from <nodes>     leader, nearest or listed (RAFT_READ_FROM)
-          --hedge-writes          Resend late writes through one cluster's balancer
+          --hedge-writes          Resend late writes through a load balancer
           --json                  Print JSON, for programs
           --timeout <time>        How long to try, as 500ms or 1m (default: 10s)
           -?, -h, --help          Show help; after a command, its options and examples

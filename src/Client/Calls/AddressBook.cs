@@ -57,6 +57,10 @@ internal sealed class AddressBook(RaftClusterOptions options)
         }
     }
 
+    /// <summary>The cluster that has responded last at an endpoint; null for none.</summary>
+    internal string? IncarnationAt(Uri address) =>
+        _endpoints.TryGetValue(address, out var endpoint) ? endpoint.Incarnation : null;
+
     internal sealed class Endpoint
     {
         internal volatile string? Session;

@@ -7,6 +7,9 @@ internal abstract record Attempt
 {
     private Attempt() { }
 
+    /// <summary>The cluster that may have applied a hedged write, and so must get its retries; null for none.</summary>
+    internal string? BoundTo { get; init; }
+
     /// <summary>The node responded.</summary>
     internal sealed record Responded(
         HttpStatusCode Status,

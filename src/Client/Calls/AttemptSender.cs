@@ -49,7 +49,7 @@ internal sealed class AttemptSender(
         addresses.FindLearned(endpoint) is { } learned
             ? SendToLearnedAsync(call, endpoint, learned, limits, cancellation)
         : options.HedgeWrites && IsHedged(call, endpoint, limits) && HedgedWrite.Suits(call)
-            ? HedgedWrite.SendAsync(call, endpoint, limits, monitor, ExchangeAsync, cancellation)
+            ? SendHedgedWriteAsync(call, endpoint, limits, cancellation)
         : ExchangeAsync(call, endpoint, limits, cancellation);
 
     /// <summary>Has a learned address show its cluster, unless it has done so lately.</summary>
@@ -72,6 +72,48 @@ internal sealed class AttemptSender(
             SendsWaitHeader = false,
         };
         return learned.Record(await ExchangeAsync(check, endpoint, LimitsOf(check, limit, limit), cancellation));
+    }
+
+    /// <summary>
+    /// Binds a write and its copies to one cluster, because a balancer may lead to several, which don't share
+    /// idempotency keys. A write that can't be bound is sent without copies.
+    /// </summary>
+    private async Task<Attempt> SendHedgedWriteAsync(
+        Call call,
+        Uri endpoint,
+        AttemptLimits limits,
+        CancellationToken cancellation
+    )
+    {
+        var started = options.Time.GetTimestamp();
+        if (addresses.IncarnationAt(endpoint) is null)
+        {
+            var probe = new Call(HttpMethod.Get, NodeMonitor.ProbeTarget) { Credentials = options.WithOnlyToken(null) };
+            _ = await ExchangeAsync(probe, endpoint, limits with { Idle = limits.Idle / 2 }, cancellation);
+        }
+
+        if ((call.BoundTo ?? addresses.IncarnationAt(endpoint)) is { } cluster && Left() is { } forCopies)
+        {
+            var bound = call with { BoundTo = cluster };
+            var attempt = await HedgedWrite.SendAsync(bound, endpoint, forCopies, monitor, ExchangeAsync, cancellation);
+            if (call.BoundTo is not null || !HedgedWrite.IsMisdirected(attempt))
+            {
+                return attempt;
+            }
+        }
+
+        return Left() is { } left
+            ? await ExchangeAsync(call, endpoint, left, cancellation)
+            : new Attempt.NotSent("no time was left to try it", new TimeoutException());
+
+        AttemptLimits? Left() =>
+            options.Time.GetElapsedTime(started) is var elapsed && elapsed < limits.Idle
+                ? limits with
+                {
+                    Idle = limits.Idle - elapsed,
+                    Total = limits.Total - elapsed,
+                }
+                : null;
     }
 
     private async Task<Attempt> SendToLearnedAsync(
@@ -226,6 +268,11 @@ internal sealed class AttemptSender(
         if (Requests.RepeatOf(call, options.Time) is { } repeat)
         {
             request.Headers.Put("Idempotency-Repeat", call.IsHedge ? $"{repeat}; hedge" : repeat);
+        }
+
+        if (call.BoundTo is { } cluster)
+        {
+            request.Headers.Put(HedgedWrite.Header, cluster);
         }
 
         if ((call.NewestSession?.Invoke() ?? call.Session) is { } token)

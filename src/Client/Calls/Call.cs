@@ -94,6 +94,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>Whether it is a copy that <see cref="HedgedWrite"/> sends. A leaderless table rejects those.</summary>
     internal bool IsHedge { get; init; }
 
+    /// <summary>The only cluster that may apply this hedged write; null for any.</summary>
+    internal string? BoundTo { get; init; }
+
     /// <summary>
     /// The timestamp of the write's first attempt. A retry sends its age, so that a table without a leader can detect
     /// that it would overwrite a later write.

@@ -163,6 +163,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
             // Mark the later attempts as retries, so that a table without a leader does not apply the write twice.
             call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
+            call = attempt.BoundTo is { } cluster ? call with { BoundTo = cluster } : call;
             if (attempt is Attempt.Lost { HasOldToken: true })
             {
                 // The client itself has ended a wait for a lock, to send it with a renewed access token. There is no

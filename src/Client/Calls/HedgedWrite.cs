@@ -6,6 +6,9 @@ namespace RaftCluster.Client;
 /// </summary>
 internal static class HedgedWrite
 {
+    /// <summary>Carries <see cref="Call.BoundTo"/>. Other clusters reject it, and so do nodes before 0.7.0.</summary>
+    internal const string Header = "Raft-Hedge";
+
     private const int MaxRequests = 3;
 
     /// <summary>A longer body may still be uploading, and its copies would slow it down.</summary>
@@ -21,6 +24,11 @@ internal static class HedgedWrite
             [_, _, "tables", _, "rows"] => call.Method == HttpMethod.Post,
             _ => false,
         };
+
+    /// <summary>Whether a node has rejected the header, whose name it reports as a proxy has spelt it.</summary>
+    internal static bool IsMisdirected(Attempt attempt) =>
+        attempt is Attempt.Responded { Problem.Field: { } name }
+        && name.Equals(Header, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>
     /// Returns the first response that settles the write, or else a failure that holds for all copies.
@@ -48,6 +56,7 @@ internal static class HedgedWrite
                     _ = open.Remove(done);
                     var attempt = await done;
                     var mayBeApplied = RetryPolicy.MayHaveApplied(call.Kind, attempt);
+                    attempt = mayBeApplied && sent > 1 ? attempt with { BoundTo = call.BoundTo } : attempt;
                     var settles = attempt is Attempt.Responded response && RetryPolicy.Settles(call, response);
                     if (settles || (mayBeApplied && done == original))
                     {

@@ -31,6 +31,12 @@ internal static class HeaderNames
     /// </summary>
     public const string Incarnation = "RaftCluster-Incarnation";
 
+    /// <summary>
+    /// The only incarnation that may apply a hedged write. It has the prefix, so that releases which can't check it
+    /// reject the write.
+    /// </summary>
+    public const string Hedge = "Raft-Hedge";
+
     // Headers of responses.
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";

@@ -8,6 +8,9 @@ namespace RaftCluster.Tests.Client;
 public sealed class BalancerTests : IDisposable
 {
     private const string Written = """{"revision":7,"version":1}""";
+    private const string Unbound = """{"code":"malformed","field":"Raft-Hedge"}""";
+    private const string Session = "Ab14aQ-r-PD_AAAAAQAAAAAAAAACAAAA";
+    private const string Cluster = "bd78690fabf8f0ff-00000001";
 
     private readonly VirtualTime _time = new(jumps: false);
     private readonly Endpoint _endpoint = new();
@@ -87,7 +90,27 @@ public sealed class BalancerTests : IDisposable
         Assert.Single(_endpoint.Requests);
     }
 
-    /// <summary>The balancer may lead to two sites, which don't share their idempotency keys.</summary>
+    [Theory]
+    [InlineData(400, null)]
+    [InlineData(502, Cluster)]
+    public async Task Write_leaves_its_cluster_only_if_no_copy_may_be_applied(int ofCopy, string? next)
+    {
+        var writing = _client.PutAsync("a", new byte[1], null, Cancellation);
+        await AdvanceUntilAsync(() => _endpoint.Requests.Count == 3);
+
+        _endpoint.Ready.Enqueue(Script.Response(201, Written, "application/json", []));
+        Respond(0, 400, Unbound);
+        Respond(1, 400, Unbound);
+        Respond(2, ofCopy);
+        await AdvanceUntilAsync(() => writing.IsCompleted);
+
+        Assert.IsType<PutResult.Written>(await writing);
+        var bindings = _endpoint.Requests.Select(sent =>
+            sent.Request.Headers.TryGetValues("Raft-Hedge", out var values) ? values.Single() : null
+        );
+        Assert.Equal([Cluster, Cluster, Cluster, next], bindings.Take(4));
+    }
+
     [Fact]
     public async Task Slow_write_through_a_balancer_is_sent_once_by_default()
     {
@@ -165,7 +188,7 @@ public sealed class BalancerTests : IDisposable
                     200,
                     "ok",
                     "text/plain",
-                    [("Raft-Node", $"n{Interlocked.Increment(ref _probes) % Nodes}")]
+                    [("Raft-Node", $"n{Interlocked.Increment(ref _probes) % Nodes}"), ("Raft-Session", Session)]
                 );
             }
 

@@ -5,10 +5,10 @@ import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from '
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
 import { hedged, hedgeWrite, suitsHedging } from './hedge.js'
-import { Nodes } from './nodes.js'
+import { Nodes, PROBE_PATH } from './nodes.js'
 import { OtherUser, Owner } from './owner.js'
-import { isNodeFailure, isRetryable, isSuccess, lacksKey, retryAfter, showsData } from './policy.js'
-import { Session, withOtherSites } from './session.js'
+import { isNodeFailure, isRetryable, isSuccess, lacksKey, leavesOpen, retryAfter, showsData } from './policy.js'
+import { incarnationOf, Session, withOtherSites } from './session.js'
 import { type ClientStatus, Status } from './status.js'
 import { backoff, now, sleep, within } from './time.js'
 import { type CurrentToken, SignedOut, type TokenProvider, Tokens } from './tokens.js'
@@ -34,8 +34,8 @@ export interface ClientOptions {
   /** After how many milliseconds the client leaves a silent node for one that responds. The default is 1,500. */
   silenceTimeout?: number
   /**
-   * Whether to send copies of a late write if the only URL is a load balancer. Set it only if that URL always leads to
-   * the same cluster, of release 0.7.0 or later: two sites would each apply the write.
+   * Whether to send copies of a late write if the only URL is a load balancer. Only one cluster can apply them.
+   * The first write may cost an extra request, and so does each write to a node before release 0.7.0.
    */
   hedgeWrites?: boolean
   /** Replaces the global `fetch`. */
@@ -43,6 +43,9 @@ export interface ClientOptions {
   /** @internal */
   view?: { of: Dispatcher, session: Session }
 }
+
+/** What the attempts of a hedged write share. Once a copy may be applied, they all go to the cluster `boundTo`. */
+interface Hedging { startedAt: number, boundTo?: string }
 
 /** How long a node may wait for a leader or a commit, in milliseconds. */
 const MAXIMUM_WAIT = 5000
@@ -125,6 +128,7 @@ export class Dispatcher {
     const isUsersSession = call.session !== undefined || this.#isView
     const maximumWait = MAXIMUM_WAIT + 1000 * Math.floor((call.body?.length ?? 0) / SLOWEST_REPLICATION / 1000)
     const balancer = call.readsRows ? this.balancer : undefined
+    const hedging: Hedging = { startedAt }
     for (let failed = 0; ;) {
       if (balancer) await balancer.refresh(() => this.#listMembers(), deadline - now(), call.signal)
       const token = await this.#token(call, owner, rejected, deadline, failures)
@@ -150,7 +154,7 @@ export class Dispatcher {
       const idleTimeout = this.#firstIdleTimeout(call, node) + (call.waits ?? sentAt - startedAt)
       const limit = Math.min(idleTimeout, deadline - sentAt)
       const sending = this.#hedgesWrites && suitsHedging(call) && !this.nodes.hasAlternative(node)
-        ? this.#hedgeWrite(call, node, headers, limit, startedAt)
+        ? this.#hedgeWrite(call, node, headers, limit, hedging)
         : this.#attempt(call, node, headers, limit, streams)
       const attempt = await (reader ? this.#track(reader, sending, headers) : sending)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
@@ -261,20 +265,41 @@ export class Dispatcher {
     }
   }
 
-  #hedgeWrite(call: Call, node: string, headers: Headers, limit: number, startedAt: number): Promise<Attempt> {
+  /**
+   * Binds a write and its copies to one cluster, because a balancer may lead to several, which don't share idempotency
+   * keys. Other clusters reject `Raft-Hedge`, and so do nodes before 0.7.0. The write is then sent without copies.
+   */
+  async #hedgeWrite(call: Call, node: string, headers: Headers, limit: number, hedging: Hedging): Promise<Attempt> {
     const [endsAt, interval] = [now() + limit, this.#silenceTimeout / 2]
-    const send = (copy: Call, isCopy: boolean) => {
-      if (!isCopy) return this.#attempt(copy, node, headers, limit, false)
-      const [marked, left] = [new Headers(headers), endsAt - now()]
-
-      // A leaderless table rejects a hedge, which could make a slow original fail.
-      marked.set('Idempotency-Repeat', `${repeatOf(call, now() - startedAt) ?? 'true'}; hedge`)
-      marked.set('Raft-Wait', `${Math.ceil(Math.min(left * 0.8, MAXIMUM_WAIT))}ms`)
-      return this.#attempt(copy, node, marked, left, false)
+    if (!this.nodes.incarnation) {
+      const probe = { method: 'GET', path: PROBE_PATH, signal: call.signal }
+      const probed = await this.#attempt(probe, node, new Headers(), limit / 2, false)
+      if (probed.kind === 'reply') this.nodes.incarnation = incarnationOf(probed.reply.headers)
     }
 
+    let copies = 0
+    const send = async (one: Call, isCopy: boolean, boundTo?: string): Promise<Attempt> => {
+      const [marked, left] = [new Headers(headers), endsAt - now()]
+      if (left <= 0 || one.signal?.aborted) return { kind: 'not-sent', cause: new Error('no time was left to try it') }
+      if (boundTo) marked.set('Raft-Hedge', boundTo)
+      if (isCopy) {
+        copies++
+
+        // A leaderless table rejects a hedge, which could make a slow original fail.
+        marked.set('Idempotency-Repeat', `${repeatOf(call, now() - hedging.startedAt) ?? 'true'}; hedge`)
+      }
+      marked.set('Raft-Wait', `${Math.ceil(Math.min(left * 0.8, MAXIMUM_WAIT))}ms`)
+      return this.#attempt(one, node, marked, left, false)
+    }
+    const cluster = hedging.boundTo ?? this.nodes.incarnation
+    if (!cluster) return send(call, false)
+
     // A copy without time for its response would make the outcome unknown.
-    return hedgeWrite(call, send, interval, () => endsAt - now() > interval && this.nodes.isBalancer(node))
+    const mayCopy = () => endsAt - now() > interval && this.nodes.isBalancer(node)
+    const attempt = await hedgeWrite(call, (one, isCopy) => send(one, isCopy, cluster), interval, mayCopy)
+    if (copies > 0 && leavesOpen(call, attempt)) hedging.boundTo = cluster
+    const isMisdirected = attempt.kind === 'reply' && attempt.reply.problem?.field?.toLowerCase() === 'raft-hedge'
+    return isMisdirected && !hedging.boundTo ? send(call, false) : attempt
   }
 
   #attempt(call: Call, node: string, headers: Headers, idleTimeout: number, streams: boolean): Promise<Attempt> {
@@ -306,6 +331,7 @@ export class Dispatcher {
       this.nodes.leaveSlow(node)
       this.balancer?.avoid(node)
     }
+    if (this.#hedgesWrites) this.nodes.incarnation = incarnationOf(reply.headers) ?? this.nodes.incarnation
     this.tokens.clock.observe(reply.headers)
     if (reply.status !== 401 && !isNodeFailure(reply)) this.status.set('online')
     const consistency = call.headers?.['Raft-Consistency']

@@ -17,6 +17,8 @@ export const PROBE_PATH = '/readyz?exclude=store'
  */
 export class Nodes {
   readonly all: readonly string[]
+  /** The cluster that has responded last. Only a client that hedges writes keeps track of it. */
+  incarnation: string | undefined
   readonly #fetch: typeof fetch
   readonly #interval: number
   readonly #heardAt = new Map<string, number>()

@@ -13,6 +13,13 @@ const siteOf = (token: string) => token.slice(40, 52)
 
 const bytesOf = (text: string) => atob(text.replaceAll('-', '+').replaceAll('_', '/'))
 
+/** The cluster that has issued a response's token, as `GET /v1/node` names it. */
+export function incarnationOf(headers: Headers): string | undefined {
+  const head = headers.get('Raft-Session')?.match(/^[\w-]{20}/)?.[0]
+  const hex = head && Array.from(bytesOf(head), byte => byte.charCodeAt(0).toString(16).padStart(2, '0')).join('')
+  return hex && `${hex.slice(2, 18)}-${hex.slice(18, 26)}`
+}
+
 /** These characters end with the revision, in big-endian bytes. */
 const revisionOf = (token: string) => bytesOf(token.slice(16, 28))
 

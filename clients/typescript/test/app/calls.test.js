@@ -112,8 +112,25 @@ test('a read leaves a silent node behind a load balancer', async () => {
 })
 
 /** The options for one URL, behind which each probe finds another node. */
-const balanced = (probes = 0) =>
-  ({ nodes: 'http://a', silenceTimeout: 20, hedgeWrites: true, probe: () => ok({}, { 'Raft-Node': `n${++probes}` })() })
+const balanced = (probes = 0) => ({
+  nodes: 'http://a',
+  silenceTimeout: 20,
+  hedgeWrites: true,
+  probe: () => ok({}, { 'Raft-Node': `n${++probes}`, 'Raft-Session': 'Ab14aQ-r-PD_AAAAAQAAAAAAAAAC' })(),
+})
+
+const cluster = 'bd78690fabf8f0ff-00000001'
+const misdirected = problem(400, 'malformed', { field: 'raft-hedge' })
+for (const [name, copy, next] of [['rejected', misdirected, undefined], ['lost', lost, cluster]]) {
+  test(`a write whose copy is ${name} ${next ? 'stays at' : 'may leave'} its cluster`, async () => {
+    let finish
+    const slow = () => new Promise(resolve => finish = resolve)
+    const last = () => (finish(misdirected()), misdirected())
+    const { client, each } = scripted([slow, copy, last, ok()], balanced())
+    await client.kv.put('k', 'v')
+    assert.deepEqual(each('raft-hedge'), [cluster, cluster, cluster, next])
+  })
+}
 
 test('a write leaves a silent node behind a load balancer', async () => {
   const { client, each } = scripted([silent, problem(403, 'forbidden'), ok()], balanced())
@@ -122,7 +139,7 @@ test('a write leaves a silent node behind a load balancer', async () => {
   assert.match(each('idempotency-repeat')[2], /same-key; hedge$/)
 })
 
-test('a slow write is sent once by default, because a balancer may lead to two sites', async () => {
+test('a slow write is sent once by default', async () => {
   let finish
   const slow = () => new Promise(resolve => finish = resolve)
   const { client, sent } = scripted([slow, ok()], { ...balanced(), hedgeWrites: undefined })

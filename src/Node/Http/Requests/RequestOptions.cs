@@ -62,6 +62,14 @@ internal sealed class RequestOptions : CallerOptions
                     return problem;
                 }
             }
+            else if (name.Equals(HeaderNames.Hedge, StringComparison.OrdinalIgnoreCase))
+            {
+                // Unlike an option, it is not forwarded, because an older leader would reject it.
+                if (values.ToString() != node.SessionHistory.FinalIncarnation)
+                {
+                    return Problem.Malformed(HeaderNames.Hedge, $"{name} does not name this cluster; nothing was done");
+                }
+            }
             else if (name.StartsWith(HeaderNames.Prefix, StringComparison.OrdinalIgnoreCase))
             {
                 // A misspelt option must not be silently ignored.

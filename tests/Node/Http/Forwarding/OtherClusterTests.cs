@@ -5,6 +5,21 @@ namespace RaftCluster.Tests.Node.Http.Forwarding;
 /// <summary>Another cluster listens at the address of a follower's leader.</summary>
 public sealed class OtherClusterTests
 {
+    [Fact]
+    public async Task Hedged_write_is_applied_only_by_the_cluster_that_it_names()
+    {
+        var members = TestNode.Members(1);
+        await using var node = await TestNode.StartAsync(members[0], members);
+        node.Consensus.Lead();
+        await node.PutAsync("a", "1");
+        var own = (await node.GetAsync("/v1/node")).Json.GetProperty("incarnation").GetString()!;
+
+        var rejected = await node.PutAsync("b", "1", $"Raft-Hedge: {own[..16]}");
+
+        Assert.Equal("Raft-Hedge", rejected.Json.GetProperty("field").GetString());
+        Assert.Equal(201, (await node.PutAsync("b", "1", $"Raft-Hedge: {own}")).Status);
+    }
+
     [Theory]
     [InlineData(7UL, 0UL, "PUT", "/v1/kv/a")]
     [InlineData(TestNode.ClusterId, ulong.MaxValue, "POST", "/v3/kv/put")]
