@@ -4,7 +4,7 @@ import { now } from './time.js'
 /** The most milliseconds that a caller waits for a turn of its own. */
 const MAXIMUM_DELAY = 2000
 
-/** The same for a caller with a signal, which may hide a short timeout. */
+/** The same for a caller with a new signal, which may hide a short timeout. */
 const MAXIMUM_DELAY_WITH_SIGNAL = 250
 
 /** The part of its remaining time that a caller can spare for one wait. A call has up to five. */
@@ -12,6 +12,12 @@ const SPARE_TIME = 1 / 8
 
 /** The usual duration is the shortest of so many runs, so that the slow run of a refresh does not count. */
 const TIMED_RUNS = 5
+
+const OVERLAP_WARNING = 'currentToken is too slow to run one call at a time, so its runs now overlap, and several may '
+  + 'refresh the token. If a refresh token works only once, set overlapCurrentToken to false. Otherwise set it to true.'
+
+/** When each signal was first used. One that outlives many calls, as for a shutdown, hides no short timeout. */
+const firstUses = new WeakMap<AbortSignal, number>()
 
 /** What ends a caller's wait. */
 export interface WaitLimit {
@@ -36,6 +42,7 @@ export class Turns {
   #waiting: Waiter[] = []
   #isBusy = false
   #durations: number[] = []
+  #hasWarned = false
 
   /** @param overlaps Whether those that wait always run together, or never. */
   constructor(readonly overlaps: boolean | undefined) {}
@@ -47,8 +54,7 @@ export class Turns {
   take<T extends { token: string }>(group: unknown, limit: WaitLimit, work: (isAlone: boolean) => Promise<T>) {
     let start: (isAlone: boolean) => void
     const result = new Promise<boolean>(resolve => start = resolve).then(work)
-    const maximumDelay = limit.signal ? MAXIMUM_DELAY_WITH_SIGNAL : MAXIMUM_DELAY
-    const dueAt = now() + Math.min(maximumDelay, (limit.deadline - now()) * SPARE_TIME)
+    const dueAt = now() + Math.min(maximumDelayOf(limit.signal), (limit.deadline - now()) * SPARE_TIME)
     let place = this.#waiting.length
     while (dueAt < (this.#waiting[place - 1]?.dueAt ?? -Infinity)) place--
     this.#waiting.splice(place, 0, {
@@ -75,10 +81,18 @@ export class Turns {
       const isLate = this.#isLate(0) || this.#isLate(this.#waiting.length - 1)
       const hasChanged = token !== (previous ?? token)
       servesManyUsers ||= hasChanged && claimsOf(token).user !== claimsOf(previous).user
+      if (isLate && token === previous && !servesManyUsers) this.#warn()
       if (this.overlaps ?? (isLate || hasChanged || servesManyUsers)) await this.#runTogether(first.group)
       previous = token
     }
     this.#isBusy = false
+  }
+
+  /** Only the application knows whether a timeout or a second refresh is worse. */
+  #warn(): void {
+    if (this.#hasWarned || this.overlaps !== undefined || this.#waiting.length < 2) return
+    this.#hasWarned = true
+    console.warn(`RaftCluster: ${OVERLAP_WARNING}`)
   }
 
   async #runTogether(servedGroup: unknown): Promise<void> {
@@ -94,4 +108,11 @@ export class Turns {
     const usualDuration = this.#durations.length > 1 ? Math.min(...this.#durations) : 0
     return now() + place * usualDuration > (this.#waiting[place]?.dueAt ?? Infinity)
   }
+}
+
+function maximumDelayOf(signal: AbortSignal | undefined): number {
+  if (!signal) return MAXIMUM_DELAY
+  const firstUse = firstUses.get(signal) ?? now()
+  firstUses.set(signal, firstUse)
+  return Math.min(MAXIMUM_DELAY, Math.max(MAXIMUM_DELAY_WITH_SIGNAL, now() - firstUse))
 }
