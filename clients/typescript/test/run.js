@@ -68,7 +68,7 @@ async function checkPreflights(page, cluster) {
     methods.push(method)
     if (isOld) delete headers['cache-control']
     incoming.pipe(request(target + url, { method, headers }, response => {
-      if (method === 'GET') stored.add(response.headers['cache-control'])
+      if (method === 'GET') stored.add(response.headers['cache-control']?.split(',')[0])
       response.pipe(outgoing.writeHead(response.statusCode, response.headers))
     }))
   }).listen(0, '127.0.0.1')

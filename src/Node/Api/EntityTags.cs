@@ -90,6 +90,12 @@ internal sealed record EntityTags(bool Any, ImmutableArray<long> Strong, Immutab
     /// </summary>
     public Precondition IfMatch() => Any ? Precondition.Exists : new Precondition(PreconditionKind.RevisionIn, Strong);
 
+    /// <summary>Explains why <c>If-Match</c> failed although it names the current revision; otherwise null.</summary>
+    public string? WeakTagHint(long revision) =>
+        Weak.Contains(revision)
+            ? $". If-Match never accepts the weak tag W/\"{revision}\". Remove W/, or turn off the proxy's compression"
+            : null;
+
     /// <summary>
     /// The precondition of <c>If-None-Match</c>. It uses the weak comparison, so a weak tag matches like a strong one.
     /// </summary>

@@ -63,6 +63,7 @@ internal sealed partial class Call
             Response.Headers[HeaderNames.Covers] = Covers;
         }
 
+        CacheHeaders.Set(this);
         SetCostHeader();
         SetStateVersionHeader();
         if (IsReplayed)
@@ -148,7 +149,7 @@ internal sealed partial class Call
     {
         var headers = Response.Headers;
         headers.ContentType = "application/problem+json";
-        headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(Response);
         if (problem.RestartsSession)
         {
             headers[HeaderNames.Session] = api.Sessions.Restart(Request.Headers[HeaderNames.Session].ToString());

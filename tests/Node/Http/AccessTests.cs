@@ -553,7 +553,8 @@ public sealed partial class AccessTests : IDisposable
         follower.Consensus.LoseLeader();
         var unsure = await follower.GetAsync("/v1/kv/a", Showing("other.token"));
         Assert.Equal((503, "true"), (unsure.Status, unsure.Json.GetProperty("retryable").GetRawText()));
-        Assert.Equal(200, (await follower.GetAsync("/v1/kv/a?consistency=local", Showing(token))).Status);
+        var local = await follower.GetAsync("/v1/kv/a?consistency=local", Showing(token));
+        Assert.Equal((200, "no-transform, no-cache, private"), (local.Status, local["Cache-Control"]));
     }
 
     private static string[] Showing(string? token) => token is null ? [] : [$"Authorization: Bearer {token}"];

@@ -81,7 +81,7 @@ internal sealed class AllowedOrigins
             // A page can't use the mode no-store of fetch without a preflight for each request, so it asks here.
             if (http.Request.Headers.CacheControl.ToString().Contains("no-store", StringComparison.Ordinal))
             {
-                headers.CacheControl = "no-store";
+                CacheHeaders.ForbidStoring(http.Response);
             }
 
             // A page can read only the response headers that are listed here. The server adds Date later.

@@ -16,7 +16,7 @@ internal static class ReadCallers
         }
 
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         var items = call
             .Api.Accounts.Busiest()
             .Select(static caller => new CallerUsageBody(

@@ -21,7 +21,7 @@ internal static class WhoAmI
         var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
         var caller = call.Api.Authenticator?.Find(credentials) ?? call.Caller ?? _anyone;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         var body = new IdentityBody(
             caller.Name,
             caller.Expires?.UtcDateTime,

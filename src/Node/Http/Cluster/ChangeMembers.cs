@@ -107,7 +107,7 @@ internal static class ChangeMembers
             call.Api.Store.Applied.Revision
         );
         call.Response.ContentType = "application/json";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         return call.EndAsync(body);
     }
 

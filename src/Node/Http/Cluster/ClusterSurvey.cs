@@ -32,7 +32,7 @@ internal static class ClusterSurvey
         );
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         var body = new ClusterNodesBody(api.Options.Node, at, [.. responses.Zip(reports, BodyOf)]);
         await call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterNodesBody));
     }

@@ -22,7 +22,7 @@ internal static class ClusterView
         var body = await ReadAsync(call.Api, call.Aborted);
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         await call.EndAsync(body);
     }
 

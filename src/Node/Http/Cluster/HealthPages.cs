@@ -118,7 +118,7 @@ internal static class HealthPages
             call.Api.Store.Applied.Revision
         );
         call.Response.ContentType = "text/plain; charset=utf-8";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         if (failed)
         {
             call.Response.Headers.RetryAfter = "1";

@@ -14,7 +14,7 @@ internal static class LeadershipResponse
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         var leader = LeaderBody.Of(led.Leader);
 
         // Only a request about draining sets IsDrained, and gets the longer body.

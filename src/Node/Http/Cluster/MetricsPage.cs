@@ -29,7 +29,7 @@ internal static class MetricsPage
 
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = NodeMetrics.ContentType(isOpenMetrics);
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         await call.EndAsync(page.GetBuffer().AsSpan(0, (int)page.Length));
     }
 }

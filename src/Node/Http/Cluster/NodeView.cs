@@ -26,7 +26,7 @@ internal static class NodeView
         var api = call.Api;
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         var body = api.Features.Aggregate(
             Read(api, ReadFailedIndexes(call)),
             static (node, feature) => feature.Describe(node)
@@ -57,7 +57,7 @@ internal static class NodeView
 
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "text/plain; charset=utf-8";
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         return call.EndAsync(Encoding.UTF8.GetBytes(string.Concat(call.Api.Diagnosis.Log.Read((int)lines))));
     }
 

@@ -60,7 +60,7 @@ internal static class ReadTop
             [.. others.SelectMany(other => other.Missing)]
         );
         call.SetHeaders(StatusCodes.Status200OK, api.Store.Applied.Revision);
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         await call.EndJsonAsync(body, ResponseJson.Default.TopBody);
     }
 

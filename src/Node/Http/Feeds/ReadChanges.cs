@@ -180,7 +180,7 @@ internal static class ReadChanges
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var headers = call.Response.Headers;
         headers.ContentType = FeedForms.TypeOf(form);
-        headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         headers.XContentTypeOptions = "nosniff";
         // A proxy that buffers the response would delay events.
         headers["X-Accel-Buffering"] = "no";

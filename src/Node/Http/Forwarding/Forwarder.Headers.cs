@@ -126,6 +126,7 @@ internal sealed partial class Forwarder
 
         // Raft-Node and Raft-Role describe the node that the client talks to, not the leader.
         call.Api.Headers.SetForwarded(headers);
+        CacheHeaders.Set(call);
     }
 
     private static bool IsHopByHop(string name) =>

@@ -169,7 +169,7 @@ internal static class ResultResponses
     {
         RowResponses.SetWritten(call, created.Revision, created.Version);
         // The response may contain the token's secret, which no cache may keep.
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         return call.EndJsonAsync(json =>
         {
             json.WriteString("name", created.Name);

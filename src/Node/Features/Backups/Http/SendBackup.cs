@@ -50,7 +50,7 @@ internal static class SendBackup
         var headers = call.Response.Headers;
         headers.ContentType = "application/vnd.raftcluster.backup";
         headers.ContentDisposition = $"attachment; filename=\"{backup.FileName}\"";
-        headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         headers.Trailer = Digest;
 
         // Kestrel sends trailers only in HTTP/2. For HTTP/1.1, ChunkedBody writes the chunks and the trailer itself.

@@ -96,7 +96,7 @@ internal static class SiteFeed
     {
         call.SetHeaders(StatusCodes.Status200OK, read.Page.Head.Revision);
         call.Response.ContentType = SitePage.ContentType;
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         var first = read.Page.ToArray();
         return read.Rest is null || call.IsHead ? call.EndAsync(first) : SendInChunksAsync(call, first, read.Rest);
     }

@@ -13,7 +13,7 @@ internal static class SubscriptionResponses
         call.SetHeaders(defined.IsNew ? StatusCodes.Status201Created : StatusCodes.Status200OK, defined.Revision);
 
         // The response may contain a webhook's secret.
-        call.Response.Headers.CacheControl = "no-store";
+        CacheHeaders.ForbidStoring(call.Response);
         return call.EndJsonAsync(json =>
         {
             json.WriteString("name", defined.Name);
