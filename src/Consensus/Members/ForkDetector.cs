@@ -56,6 +56,9 @@ internal sealed class ForkDetector(
 
     private TimeSpan TimeoutForVoter => options.ElectionTimeout * 3;
 
+    // A voter that could still expose a copy gets the time of two handshakes, because a wrong verdict can lose writes.
+    private TimeSpan TimeoutForDecidingVoter => options.ElectionTimeout * 8;
+
     public void OnElected() => _hasLed = true;
 
     /// <param name="claim">The other node's report; null for a release that sends none.</param>
@@ -222,7 +225,7 @@ internal sealed class ForkDetector(
         {
             // One voter has the change, and too few are left to disprove it.
             var isConfirmed = confirming.Count > 0 && !IsMajority(possible);
-            var timeout = isConfirmed ? TimeoutForVoter : Timeout.InfiniteTimeSpan;
+            var timeout = isConfirmed ? TimeoutForVoter : TimeoutForDecidingVoter;
             var responding = Task.WhenAny(waiting);
             await ((Task)responding).WaitAsync(timeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!responding.IsCompleted)

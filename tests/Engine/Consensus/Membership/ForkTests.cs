@@ -1,7 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Consensus.Membership;
 
@@ -115,6 +117,35 @@ public sealed class ForkTests
             "n4 catches up",
             () => cluster["n4"].Status.Members.All(one => one.Member.Id != "n3")
         );
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Removal_is_believed_although_known_voters_never_respond(bool oneConfirms)
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        var core = cluster["n1"].Core;
+        var own = core.Forks.Own with { Newest = null };
+        var claim = new MembersReport(own.Index + 100, Committed: default, own.Members.RemoveAt(2));
+        var options = new ConsensusOptions
+        {
+            Self = cluster.Members[0],
+            Members = cluster.Members,
+            ClusterId = 1,
+            ElectionTimeout = TimeSpan.FromMilliseconds(1),
+        };
+        var never = new TaskCompletionSource<MembersReport?>().Task;
+        var confirmation = Task.FromResult<MembersReport?>(claim);
+        var detector = new ForkDetector(
+            options,
+            core.Callers,
+            () => own,
+            voter => new ScriptedPeer { Report = oneConfirms && voter.Id == "n2" ? confirmation : never },
+            TimeProvider.System
+        );
+
+        Assert.Equal(ForkVerdict.None, await detector.JudgeAsync(claim).AsTask().WaitAsync(Cancellation));
     }
 
     private static async Task ForkAsync(TestCluster cluster, TestCluster fork, bool isRemoved)

@@ -27,6 +27,10 @@ internal sealed class ScriptedPeer : IPeerLink
     /// <summary>Its distance, as the link reports it. Only a node that has one is streamed to.</summary>
     public TimeSpan RoundTrip { get; set; }
 
+    public Task<MembersReport?> Report { get; init; } = Task.FromResult<MembersReport?>(null);
+
+    public Task<MembersReport?> GetMembersAsync() => Report;
+
     public bool SupportsStreaming => RoundTrip > TimeSpan.Zero;
 
     public TimeSpan RoundTripOf(PeerChannel channel) => RoundTrip;
