@@ -28,6 +28,12 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.DeleteRange.LargeParts"/>.</summary>
     public const byte OfLargeParts = 9;
 
+    /// <summary>The oldest format whose readers replay the journal of access changes after a crash.</summary>
+    public const byte OfAccessJournal = 9;
+
+    /// <summary>The oldest format that has <see cref="Operation.Patch.HasPaths"/>.</summary>
+    public const byte OfPathPatches = 9;
+
     /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
     public const byte OfLeaderless = 4;
 
@@ -106,6 +112,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers reject the writes of a site that has failed over to another.</summary>
     public const byte OfFailovers = 8;
 
+    /// <summary>The oldest format that has <see cref="SiteAttempt"/>, and the outcomes of other sites.</summary>
+    public const byte OfReceipts = 9;
+
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
     public const byte OfHeldVersions = 6;
 
@@ -152,6 +161,9 @@ public static class EntryFormats
 
     /// <summary>The oldest format whose readers know tokens with the role <c>replica</c>.</summary>
     public const byte OfReplicaTokens = 9;
+
+    /// <summary>The oldest format in which a failover moves guards, and a site records its revocations.</summary>
+    public const byte OfHandovers = 9;
 
     /// <summary>The oldest format that marks forwarded transactions (<see cref="AttemptTag"/>).</summary>
     public const byte OfAttemptTags = 9;

@@ -24,6 +24,11 @@ public static class SystemTables
     /// <summary>The identity providers whose JWTs are accepted, by name, with their public keys.</summary>
     public const string Issuers = "$issuers";
 
+    /// <summary>
+    /// The tokens and issuers that a site has revoked, so that no copy from another site revives them.
+    /// </summary>
+    public const string Revoked = "$revoked";
+
     /// <summary>Definitions of subscriptions, by name.</summary>
     public const string Subscriptions = "$subscriptions";
 

@@ -19,6 +19,7 @@ public readonly struct Writable
     public bool EnsuredTables => _version >= EntryFormats.OfEnsuredTables;
     public bool Failovers => _version >= EntryFormats.OfFailovers;
     public bool FullDisks => _version >= EntryFormats.OfFullDisks;
+    public bool Handovers => _version >= EntryFormats.OfHandovers;
     public bool HiddenSummands => _version >= EntryFormats.OfHiddenSummands;
     public bool IdOffset => _version >= EntryFormats.OfIdOffset;
     public bool LargeParts => _version >= EntryFormats.OfLargeParts;
@@ -31,6 +32,7 @@ public readonly struct Writable
     public bool PatchedDefaults => _version >= EntryFormats.OfPatchedDefaults;
     public bool Placement => _version >= EntryFormats.OfPlacement;
     public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
+    public bool Receipts => _version >= EntryFormats.OfReceipts;
     public bool ShownValues => _version >= EntryFormats.OfShownValues;
     public bool SortedBuilds => _version >= EntryFormats.OfSortedBuilds;
     public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;

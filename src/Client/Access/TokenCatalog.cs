@@ -186,6 +186,19 @@ public sealed class TokenCatalog
         return response.Status is HttpStatusCode.NotFound ? null : Encoding.UTF8.GetString(response.Body);
     }
 
+    /// <summary>Whether this site has revoked a token, or deleted an issuer. It needs state version 9.</summary>
+    /// <param name="key">
+    /// <c>token/NAME/SHA256</c> with the hash from <see cref="ExportAsync"/>, <c>token/NAME</c> for a user with a
+    /// password, or <c>issuer/NAME</c>.
+    /// </param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public async Task<bool> IsRevokedAsync(string key, CancellationToken cancellation = default)
+    {
+        var options = new ReadOptions { Consistency = Consistency.Linearizable };
+        var call = _requests.Read("token.revoked", $"/v1/tables/$revoked/rows/{KeyPath.Encode(key)}", options);
+        return (await _dispatcher.SendAsync(call, cancellation)).Status is not HttpStatusCode.NotFound;
+    }
+
     /// <summary>Makes a token of another cluster work here too, with the same secret.</summary>
     /// <param name="name">Its name. A token that has this name stops working.</param>
     /// <param name="exported">The result of <see cref="ExportAsync"/> at the other cluster.</param>

@@ -18,6 +18,9 @@ public sealed record SiteList
     /// <summary>The version of the leader's program.</summary>
     public string? Version { get; init; }
 
+    /// <summary>The newest format of changes that this site takes. From 6 on, a failover moves its guards.</summary>
+    public int Format { get; init; }
+
     /// <summary>How long history is retained for an unreachable site, in milliseconds.</summary>
     public long BacklogLimitMs { get; init; }
 

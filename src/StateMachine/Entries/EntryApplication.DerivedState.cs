@@ -32,6 +32,9 @@ internal sealed partial class EntryApplication
     // The last revision that changed a table's definition or a row of $sites. Other threads check their caches by it.
     private long _linksRevision;
 
+    // The last revision that may have changed what this site offers for a failover.
+    private long _offersRevision;
+
     /// <summary>
     /// Counts the changes to the definitions and layouts of tables without a leader. The store watches it to tell when
     /// cached definitions are outdated.
@@ -57,7 +60,10 @@ internal sealed partial class EntryApplication
 
     /// <summary>The last changes that concern other sites, in a store that was opened at a revision.</summary>
     public SiteRevisions SiteRevisionsSince(long opened) =>
-        new(opened, Volatile.Read(ref _sharedRevision), Math.Max(opened, Volatile.Read(ref _linksRevision)));
+        new(opened, Volatile.Read(ref _sharedRevision), Math.Max(opened, Volatile.Read(ref _linksRevision)))
+        {
+            Offers = Math.Max(opened, Volatile.Read(ref _offersRevision)),
+        };
 
     private void LoadDerivedState(IRowChanges rows, long revision)
     {
@@ -106,10 +112,19 @@ internal sealed partial class EntryApplication
             Volatile.Write(ref _sharedRevision, revision);
         }
 
-        switch (Names.Of(row.Id.Table))
+        var table = Names.Of(row.Id.Table);
+        if (
+            table is SystemTables.Tables or SystemTables.Subscriptions
+            || (table == SystemTables.Sites && row.Id.Key.AsSpan().StartsWith(Handover.StatePrefix))
+        )
+        {
+            Volatile.Write(ref _offersRevision, revision);
+        }
+
+        switch (table)
         {
             case SystemTables.Locks:
-                _guards.Update(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span);
+                UpdateGuards(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span, revision);
                 break;
             case SystemTables.Tables:
                 _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
@@ -148,6 +163,17 @@ internal sealed partial class EntryApplication
                 }
 
                 break;
+        }
+    }
+
+    private void UpdateGuards(string name, ReadOnlySpan<byte> value, long revision)
+    {
+        var before = _guards.ByLock.GetValueOrDefault(name, []);
+        _guards.Update(name, value);
+        var after = _guards.ByLock.GetValueOrDefault(name, []);
+        if (!before.SequenceEqual(after) && before.Concat(after).Any(guard => _shared.Find(guard.Table) is not null))
+        {
+            Volatile.Write(ref _offersRevision, revision);
         }
     }
 

@@ -14,6 +14,7 @@ namespace RaftCluster.StateMachine;
 /// Commit        writes an overlay's changes as one revision
 /// DerivedState  caches of system tables, such as _guards (keys that locks protect), _quotas and _shared
 /// Refusals      FindRejection checks quotas, unique indexes and the rules of shared tables
+/// Retries       stores and replays the outcomes under idempotency keys
 /// Ranges        Clear removes a whole range at once; ClearAbandonedEntries empties dropped or failed indexes
 /// Sites         MergeChanges applies the changes of another site
 /// Imports       Import replays the revisions of another store
@@ -138,20 +139,16 @@ internal sealed partial class EntryApplication
         TransactionEnvelope envelope
     )
     {
-        // A retry gets the stored outcome of the first attempt. A different request under the same idempotency key is
-        // rejected.
-        if (envelope.Key is { } requestKey && _storedOutcomes.Find(requestKey, position.Time) is { } stored)
+        if (envelope.Key is { } key && (Replay(position, key) ?? FindDoubt(position, transaction, key)) is { } earlier)
         {
-            return stored.RequestHash == requestKey.RequestHash
-                ? new Outcome.Replayed(position.Revision, stored.Outcome)
-                : new Outcome.KeyReused(position.Revision);
+            return earlier;
         }
 
+        _hasWrittenSharedRows = false;
         var outcome = FindStaleFence(position, envelope) ?? Run(ref position, transaction, envelope.Fences.AsSpan());
-        var isTemporary = outcome is Outcome.Failed failed && failed.Kind.IsTemporary();
-        if (envelope.Key is { } keyToStore && !isTemporary)
+        if (envelope.Key is { } keyToStore)
         {
-            _storedOutcomes.Store(keyToStore, position.Time, outcome);
+            StoreOutcome(keyToStore, position.Time, outcome);
         }
 
         return outcome;
@@ -266,6 +263,11 @@ internal sealed partial class EntryApplication
             return rejected;
         }
 
+        if (EndOutdatedHolding(ref position, overlay, fences) is { } outdated)
+        {
+            return outdated;
+        }
+
         Commit(ref position, overlay);
         return Command.OutcomeOf(command.Kind, position.Revision, Command.CountOf(result));
     }
@@ -289,6 +291,12 @@ internal sealed partial class EntryApplication
             return NameViolation(rejected, overlay, transaction, inElse: !transacted.Succeeded);
         }
 
+        if (EndOutdatedHolding(ref position, overlay, fences) is { } outdated)
+        {
+            return outdated;
+        }
+
+        AddFailoverState(overlay, transaction);
         Commit(ref position, overlay);
         foreach (var cleared in overlay.Cleared)
         {

@@ -92,7 +92,8 @@ public interface IStateMachine : IDisposable
     /// The last revisions that changed shared rows, table definitions or the links to other sites. Safe from any
     /// thread.
     /// </summary>
-    SiteRevisions SiteRevisions => new(Applied.Revision, Applied.Revision, Applied.Revision);
+    SiteRevisions SiteRevisions =>
+        new(Applied.Revision, Applied.Revision, Applied.Revision) { Offers = Applied.Revision };
 
     /// <summary>How many conflicts the rows of shared tables have. Safe from any thread.</summary>
     ConflictCounts Conflicts => ConflictCounts.None;

@@ -30,6 +30,9 @@ internal sealed class Guards
 
     public bool Any => _tables.Count > 0;
 
+    /// <summary>The locks that have guards, in an order that differs between replicas.</summary>
+    public IReadOnlyDictionary<string, ImmutableArray<Guard>> ByLock => _guardsByLock;
+
     /// <summary>The approximate memory of all guards, in bytes. Safe from any thread.</summary>
     public long Memory => Volatile.Read(ref _memory);
 

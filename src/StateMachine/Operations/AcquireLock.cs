@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
@@ -76,6 +77,15 @@ public abstract partial record Operation
                     FailureKind.OutOfRange,
                     $"the lock would guard more than {LockRow.MaximumGuards} prefixes"
                 );
+            }
+
+            // Only entries of format 9 store a handover, so older ones keep their effect.
+            if (
+                context.Shared.Handovers.Count > 0
+                && LockHandover.RejectGrant(context.Shared, row.Guards.Concat(guards)) is { } moved
+            )
+            {
+                return context.Fail(FailureKind.Standby, moved);
             }
 
             if (row.Holder is not { } holder)

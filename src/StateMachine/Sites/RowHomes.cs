@@ -26,6 +26,14 @@ internal sealed class RowHomes
             ])
             : null;
 
+    /// <summary>The home of a row, or the homes of all rows with a prefix.</summary>
+    public IEnumerable<(string Prefix, string Site)> Of(byte[] key, bool isPrefix) =>
+        _homes
+            .Where(home => key.AsSpan().StartsWith(home.Prefix))
+            .Take(1)
+            .Concat(_homes.Where(home => isPrefix && home.Prefix.AsSpan().StartsWith(key)))
+            .Select(static home => (Encoding.UTF8.GetString(home.Prefix), home.Site));
+
     /// <summary>The home of a row; null if no prefix matches.</summary>
     public string? SiteOf(ReadOnlySpan<byte> key)
     {

@@ -15,6 +15,8 @@ internal sealed class SharedTables
 {
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
     private string? _name;
+    private byte[] _failovers = [];
+    private FailoverRoles? _roles;
 
     /// <summary>The counts of conflicts and lost versions in all shared tables.</summary>
     public ConflictCounts Conflicts { get; } = new();
@@ -27,8 +29,18 @@ internal sealed class SharedTables
     /// <summary>The site that this one has failed over to; null unless this one is a standby.</summary>
     public string? StandbyOf { get; private set; }
 
+    public FailoverRoles Roles => _roles ??= new(_failovers, _name);
+
+    /// <summary>This site's state for each site with which it has switched roles since state version 9.</summary>
+    public Dictionary<string, Handover> Handovers { get; } = new(StringComparer.Ordinal);
+
     /// <summary>The newest page format that this site accepts, which follows its state version.</summary>
     public int PageFormat { get; private set; }
+
+    /// <summary>Whether outcomes travel with shared rows. Pages of format 6 come with state version 9.</summary>
+    public bool UsesReceipts => PageFormat >= 6;
+
+    public FailoverWindow Failovers { get; private set; } = new([]);
 
     /// <summary>
     /// The writer id of this site's writes; 0 before it has one. It is usually the site's id. After a restart of all
@@ -121,8 +133,15 @@ internal sealed class SharedTables
     /// <summary>Updates the cache for a row of <see cref="SystemTables.Sites"/> that was written or removed.</summary>
     public void OnSiteChanged(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {
+        if (key.StartsWith(Handover.StatePrefix))
+        {
+            Handovers[Encoding.UTF8.GetString(key[Handover.StatePrefix.Length..])] = Handover.Read(row);
+        }
+
         if (key.SequenceEqual(SharedRows.FailoversKey))
         {
+            (_failovers, _roles) = (row.ToArray(), null);
+            Failovers = new FailoverWindow(row);
             using var failovers = row.IsEmpty ? null : JsonDocument.Parse(row.ToArray());
             StandbyOf =
                 failovers is not null && failovers.RootElement.TryGetProperty("standbyOf", out var active)
@@ -139,6 +158,7 @@ internal sealed class SharedTables
         Origin = 0;
         UsesSpareOrigin = false;
         _name = null;
+        _roles = null;
         PageFormat = 0;
         UsesRulesV2 = false;
         UsesRulesV3 = false;

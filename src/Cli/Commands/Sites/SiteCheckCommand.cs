@@ -15,7 +15,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
     private readonly Option<bool> _create = new("--create")
     {
-        Description = "Copies the missing definitions and tokens. It replaces none, and copies no rows.",
+        Description = "Copies the missing definitions, tokens and revocations. It copies no rows.",
     };
     private readonly Option<string[]> _ignore = new("--ignore")
     {
@@ -142,6 +142,8 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         }
 
         var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
+        here = await here.WithRevocationsAsync(there, context.Cancellation);
+        there = await there.WithRevocationsAsync(here, context.Cancellation);
         var (from, to) = target == self ? (there, here) : (here, there);
         var ignored = context.Parsed.GetValue(_ignore) ?? [];
         var open = new List<SiteGap>();
@@ -195,9 +197,16 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             return context.Fail(ExitCodes.Unavailable, "link-waits", $"the link to {name} waits: {why}");
         }
 
+        if (site.Copying is not null && await AwaitCopiesAsync(context, client, name) is { } stalled)
+        {
+            return context.Fail(ExitCodes.Unavailable, "link-waits", $"{self} has not caught up: {stalled}");
+        }
+
         if (!context.Json)
         {
-            await terminal.Out.WriteLineAsync($"{self} can take over from {name}; {FailoverPlan.LagOf(site)}");
+            await terminal.Out.WriteLineAsync(
+                $"{self} can take over from {name}; {FailoverPlan.LagOf(site with { Copying = null })}"
+            );
         }
 
         return ExitCodes.Ok;

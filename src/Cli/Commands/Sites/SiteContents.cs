@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -15,6 +16,39 @@ internal sealed record SiteContents(
 {
     /// <summary>The other site is far away, so requests for each table or token overlap.</summary>
     private const int Concurrency = 16;
+
+    private const int FormatOfHandovers = 6;
+
+    /// <summary>
+    /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
+    /// </summary>
+    public bool HandsOver { get; private init; }
+
+    public IReadOnlyList<ListedLock> GuardingLocks { get; private init; } = [];
+
+    /// <summary>The other site's tokens and issuers that this one has revoked, as the check names them.</summary>
+    public IReadOnlyList<string> Revoked { get; private init; } = [];
+
+    /// <summary>
+    /// The hash of an exported token's secret; null for a password, whose hash differs between sites.
+    /// </summary>
+    public static string? SecretOf(string exported) =>
+        JsonNode.Parse(exported) is { } token && token["salt"] is null ? (string?)token["sha256"] : null;
+
+    public async Task<SiteContents> WithRevocationsAsync(SiteContents other, CancellationToken stop)
+    {
+        var lacking = other
+            .Tokens.Select(static token => (token.Info.Name, token.Exported))
+            .Except(Tokens.Select(static token => (token.Info.Name, token.Exported)))
+            .Where(static token => token.Exported is not null)
+            .Select(static token => (Name: $"token/{token.Name}", Secret: SecretOf(token.Exported!)))
+            .Concat(other.Issuers.Select(static issuer => (Name: $"issuer/{issuer.Name}", Secret: (string?)null)));
+        var found = await ForEachAsync(
+            HandsOver ? lacking : [],
+            one => Client.Tokens.IsRevokedAsync(one.Secret is null ? one.Name : $"{one.Name}/{one.Secret}", stop)
+        );
+        return this with { Revoked = [.. found.Where(static one => one.Result).Select(static one => one.Item.Name)] };
+    }
 
     public static async Task<SiteContents> ReadAsync(string name, RaftClusterClient client, CancellationToken stop)
     {
@@ -36,7 +70,17 @@ internal sealed record SiteContents(
             await OrNoneAsync(client.Subscriptions.ListAsync(stop)),
             await OrNoneAsync(client.Issuers.ListAsync(stop)),
             await ForEachAsync(tokens, token => client.Tokens.ExportAsync(token.Name, stop))
-        );
+        )
+        {
+            HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
+            GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
+        };
+
+        async Task<IReadOnlyList<ListedLock>> ListGuardingLocksAsync() =>
+            await client
+                .Locks.ListAsync(cancellation: stop)
+                .Where(static one => one.Guard is { Count: > 0 })
+                .ToListAsync(stop);
     }
 
     /// <summary>An earlier release lacks some lists, and a table may just have been dropped.</summary>

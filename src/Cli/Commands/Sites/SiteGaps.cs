@@ -18,7 +18,7 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
     /// <summary>Copies the object; null if an operator must act.</summary>
     internal Func<Task>? Create { get; init; }
 
-    /// <summary>Whether events of shared tables would be lost, or their reads would fail.</summary>
+    /// <summary>Whether shared tables would lose events or protection, or their reads would fail.</summary>
     internal bool ConcernsSharedRows { get; init; }
 
     [JsonIgnore]
@@ -28,6 +28,9 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
 /// <summary>Finds what one site has and another lacks. A copy never replaces a definition.</summary>
 internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTimeOffset now, CancellationToken stop)
 {
+    /// <summary>How many guards a site offers to another for a failover.</summary>
+    private const int MaxGuards = 1000;
+
     /// <summary>These select a subscription's events. Its receiver and its timing may differ between regions.</summary>
     private static readonly string[] _selection = ["table", "prefix", "on", "where", "changed"];
 
@@ -38,13 +41,18 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         [
             .. source.Tables.Select(OfTable),
             .. source.Indexes.SelectMany(table => table.Select(index => OfIndex(table.Key, index))),
+            .. source.Revoked.Select(OfRevocation),
             .. source.Tokens.Select(token => OfToken(token.Info, token.Exported)),
             .. target
                 .Tokens.Select(static token => token.Info.Name)
                 .Except(source.Tokens.Select(static token => token.Info.Name))
+                .Where(name => !source.Revoked.Contains($"token/{name}"))
                 .Select(name => new SiteGap(SiteGap.Note, $"token/{name}", $"only {target.Name} accepts it")),
             .. source.Issuers.Select(OfIssuer),
             .. source.Subscriptions.Select(OfSubscription),
+            .. source.Subscriptions.Select(OfDeadLetters),
+            .. OfLocks(),
+            OfVersions(),
         ];
         return [.. found.OfType<SiteGap>()];
     }
@@ -113,6 +121,71 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         };
     }
 
+    private SiteGap? OfVersions() =>
+        source.HandsOver && target.HandsOver
+            ? null
+            : new(
+                SiteGap.Note,
+                "state-version",
+                "fences, revocations, expiry events and retries are not protected until both sites have state "
+                    + "version 9: run 'raftctl upgrade finish'"
+            );
+
+    private List<SiteGap> OfLocks()
+    {
+        var (gaps, offered) = (new List<SiteGap>(), 0);
+        var movesGuards = source.HandsOver && target.HandsOver;
+        foreach (var one in source.GuardingLocks)
+        {
+            var shared = one.Guard.Where(guard => IsShared(guard.Table)).ToList();
+            offered += shared.Count;
+            if (shared.Count > 0 && (!movesGuards || offered > MaxGuards))
+            {
+                var why = movesGuards
+                    ? $"a failover moves only {MaxGuards} guards: drop those that are unused"
+                    : "its guards move only if both sites have state version 9";
+                gaps.Add(new(SiteGap.Missing, $"lock/{one.Name}", why) { ConcernsSharedRows = true });
+            }
+        }
+
+        return gaps;
+    }
+
+    private SiteGap? OfDeadLetters(SubscriptionStatus subscription) =>
+        subscription.Dead == 0
+            ? null
+            : new(SiteGap.Note, $"subscription/{subscription.Name}", $"its dead letters stay at {source.Name}");
+
+    /// <summary>
+    /// Only a secret's hash proves that both sites mean the same, so an operator removes anything else.
+    /// </summary>
+    private SiteGap? OfRevocation(string name)
+    {
+        var (token, exported) = target.Tokens.FirstOrDefault(one => name == $"token/{one.Info.Name}");
+        var gap = new SiteGap(SiteGap.Missing, $"revocation/{name}", $"{source.Name} has revoked it")
+        {
+            ConcernsSharedRows = true,
+        };
+        if (exported is null || SiteContents.SecretOf(exported) is null)
+        {
+            return gap with { Detail = $"{gap.Detail}: delete it at {target.Name} too" };
+        }
+
+        return token.Expires <= now
+            ? null
+            : gap with
+            {
+                Create = () => target.Client.Tokens.RevokeAsync(token.Name, stop),
+            };
+    }
+
+    private SiteGap NotRevived(string name) =>
+        new(
+            SiteGap.Differs,
+            name,
+            $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too, or create it anew"
+        );
+
     private SiteGap? OfToken(TokenInfo token, string? exported)
     {
         if (exported is null || token.Expires <= now)
@@ -122,8 +195,12 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
 
         var name = $"token/{token.Name}";
         var isOfEtcd = token.Roles is not null || JsonNode.Parse(exported)!["salt"] is not null;
-        return target.Tokens.FirstOrDefault(one => one.Info.Name == token.Name).Exported switch
+
+        // A token that the source has replaced is revoked first, which makes room for its successor.
+        var existing = target.Tokens.FirstOrDefault(one => one.Info.Name == token.Name).Exported;
+        return (source.Revoked.Contains(name) ? null : existing) switch
         {
+            _ when target.Revoked.Contains(name) => NotRevived(name),
             null when isOfEtcd => new(
                 SiteGap.Missing,
                 name,
@@ -134,11 +211,12 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                 Create = () => target.Client.Tokens.ImportAsync(token.Name, exported, stop),
             },
             var there when isOfEtcd || there == exported => null,
-            _ => new(
+            var there when SiteContents.SecretOf(there) == SiteContents.SecretOf(exported) => new(
                 SiteGap.Differs,
                 name,
-                $"it has another secret or other rights: revoke it at {target.Name} to have it copied"
+                $"it has other rights or limits at {target.Name}: change them there, or create it anew at {source.Name}"
             ),
+            _ => new(SiteGap.Differs, name, $"it has another secret: revoke it at {target.Name} to have it copied"),
         };
     }
 
@@ -147,6 +225,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         var name = $"issuer/{issuer.Name}";
         return target.Issuers.FirstOrDefault(one => one.Name == issuer.Name) switch
         {
+            null when target.Revoked.Contains(name) => NotRevived(name),
             null => new(SiteGap.Missing, name)
             {
                 Create = () => target.Client.Issuers.DefineAsync(issuer.Name, issuer, stop),
@@ -154,7 +233,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             var there when TextOf(there) != TextOf(issuer) => new(
                 SiteGap.Differs,
                 name,
-                $"delete it at {target.Name} to have it copied"
+                $"give it the same definition at {target.Name}"
             ),
             { KeyIds: [], Error: { } error } => new(
                 SiteGap.Differs,

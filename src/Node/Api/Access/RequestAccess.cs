@@ -197,7 +197,7 @@ internal static class RequestAccess
     public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix)
     {
         // Only administrators may follow the identity providers.
-        if (table == SystemTables.Issuers)
+        if (table is SystemTables.Issuers or SystemTables.Revoked)
         {
             return caller.Require(Right.Admin);
         }

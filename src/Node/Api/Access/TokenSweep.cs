@@ -1,3 +1,4 @@
+using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
@@ -33,7 +34,20 @@ internal sealed class TokenSweep : IAsyncDisposable
     /// </summary>
     public static async Task SweepAsync(NodeServices node, DateTimeOffset now, CancellationToken cancellation)
     {
-        var due = (await FindExpiredAsync(node, now, cancellation))
+        await SweepAsync(node, SystemTables.Tokens, now, cancellation);
+
+        // Nobody can revive a token that has expired.
+        await SweepAsync(node, SystemTables.Revoked, now, cancellation);
+    }
+
+    private static async Task SweepAsync(
+        NodeServices node,
+        string table,
+        DateTimeOffset now,
+        CancellationToken cancellation
+    )
+    {
+        var due = (await FindExpiredAsync(node, table, now, cancellation))
             .OrderByDescending(static token => token.Expires)
             .Where((token, newerCount) => newerCount >= MaximumRetained || now - token.Expires >= _retention);
         foreach (var chunk in due.Chunk(Transaction.MaximumOperations))
@@ -43,9 +57,9 @@ internal sealed class TokenSweep : IAsyncDisposable
                 Requires: [],
                 If:
                 [
-                    .. chunk.Select(static token =>
+                    .. chunk.Select(token =>
                         Condition.OnNumber(
-                            SystemTables.Tokens,
+                            table,
                             token.Key,
                             ConditionSubject.Revision,
                             Comparison.Equal,
@@ -53,7 +67,7 @@ internal sealed class TokenSweep : IAsyncDisposable
                         )
                     ),
                 ],
-                Then: [.. chunk.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
+                Then: [.. chunk.Select(token => new Operation.Delete(table, token.Key))],
                 Else: []
             );
             var entry = EntryCodec.EncodeTransaction(removal);
@@ -82,6 +96,7 @@ internal sealed class TokenSweep : IAsyncDisposable
 
     private static async Task<List<Expired>> FindExpiredAsync(
         NodeServices node,
+        string table,
         DateTimeOffset now,
         CancellationToken cancellation
     )
@@ -90,9 +105,14 @@ internal sealed class TokenSweep : IAsyncDisposable
         // A long scan continues in time slices on other threads, so that it does not hold up the thread pool.
         var pace = new Pace(node.LongReads);
         var expired = new List<Expired>();
-        foreach (var row in rows.Range(SystemTables.Tokens, KeyRange.All, rows.Position.Revision))
+        foreach (var row in rows.Range(table, KeyRange.All, rows.Position.Revision))
         {
-            if (TokenRow.Read(row.Value).Expires is { } end && end <= now)
+            using var json = JsonDocument.Parse(row.Value);
+            if (
+                json.RootElement.TryGetProperty("expires", out var at)
+                && at.GetDateTimeOffset() is var end
+                && end <= now
+            )
             {
                 expired.Add(new Expired(row.Key.ToArray(), row.Revision, end));
             }

@@ -136,7 +136,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     {
         using var view = store.Read();
         var offset = Notes.IdOffsetOf(view);
-        return fence > offset ? fence - offset : fence;
+
+        // A failover sets an offset too, which is below the revision if a restore has raised that.
+        return fence > offset && fence > view.Position.Revision + (offset / 2) ? fence - offset : fence;
     }
 
     /// <summary>Acquires a slot for a reader, which <see cref="ChangeHub.Leave"/> releases.</summary>

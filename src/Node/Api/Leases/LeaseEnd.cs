@@ -19,7 +19,7 @@ internal sealed class LeaseEnd(long id) : Write
     /// it.
     /// </summary>
     public override Plan Prepare(RequestContext request) =>
-        RequestAccess.CheckLeaseEnd(request, id) is { } problem
+        (RequestAccess.CheckLeaseEnd(request, id) ?? request.Node.Sites.CheckLease(id, isRenewal: false)) is { } problem
             ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))));
 

@@ -87,7 +87,10 @@ internal static class LeaseRequests
         RequestContext request,
         long id,
         CancellationToken cancellation
-    ) => KeepAliveResult(request, id, (await RenewAsync(request.Node, [id], cancellation))[0]);
+    ) =>
+        request.Node.Sites.CheckLease(id, isRenewal: true) is { } standby
+            ? new Result.Rejected(standby)
+            : KeepAliveResult(request, id, (await RenewAsync(request.Node, [id], cancellation))[0]);
 
     private static Result? KeepAliveResult(RequestContext request, long id, LeaseResponse response)
     {

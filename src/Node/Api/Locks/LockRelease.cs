@@ -9,9 +9,15 @@ namespace RaftCluster.Node.Api;
 /// Releases a lock, or removes an owner from its queue. The request may name the owner, or the fence (the number of the
 /// grant), and may also drop the lock's guards (the key prefixes that only its holder may write).
 /// </summary>
-internal sealed class LockRelease(Operation.ReleaseLock release)
-    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(release)))
+internal sealed class LockRelease(Operation.ReleaseLock release) : Write
 {
+    /// <summary>A release ends the holder's lease, and so deletes the rows on it.</summary>
+    public override Plan Prepare(RequestContext request) =>
+        request.Node.Locks.Queue.Read(release.Name).Row?.Holder is { } holder
+        && request.Node.Sites.CheckLease(holder.Lease, isRenewal: false) is { } standby
+            ? Plan.Reject(standby)
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(release)));
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRelease(request, caller, release.Name, release.DropGuard);
 

@@ -23,6 +23,9 @@ internal interface ISites
     /// <summary>Rejects a transaction on shared tables that another site could not apply; otherwise null.</summary>
     Problem? CheckSize(IRowReader rows, IEnumerable<Table> tables, Transaction transaction);
 
+    /// <summary>Rejects a lease's renewal or revocation by which a standby would change shared rows.</summary>
+    Problem? CheckLease(long lease, bool isRenewal);
+
     /// <summary>The transaction that replicates a lease's renewal; null if no other site needs it.</summary>
     byte[]? RenewalOf(long lease);
 

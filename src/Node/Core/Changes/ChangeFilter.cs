@@ -24,7 +24,7 @@ internal sealed class ChangeFilter
     /// <summary>
     /// The system tables that only administrators may follow. A reader gets them only by naming them.
     /// </summary>
-    private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers);
+    private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers, SystemTables.Revoked);
 
     private readonly byte _wantedOperationBits;
 

@@ -357,7 +357,7 @@ public sealed class SiteFailoverTests
     }
 
     /// <summary>Cuts two sites, and waits until a request of each link has failed.</summary>
-    private static async Task SeparateAsync(TestNode one, TestNode other)
+    internal static async Task SeparateAsync(TestNode one, TestNode other)
     {
         await CutAsync(one, other);
         await SaysAsync(one, other, "rejects the request");
@@ -380,7 +380,7 @@ public sealed class SiteFailoverTests
         ).Status;
 
     /// <returns>All that the command has printed.</returns>
-    private static async Task<string> RunAsync(TestNode site, string command, int expected = ExitCodes.Ok)
+    internal static async Task<string> RunAsync(TestNode site, string command, int expected = ExitCodes.Ok)
     {
         var prompt = new Prompt { Endpoints = site.Self.Url.ToString(), Clock = TimeProvider.System };
         var code = await prompt.RunAsync([.. command.Split(' '), "--timeout", "60s"]);

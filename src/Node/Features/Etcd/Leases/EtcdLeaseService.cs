@@ -116,6 +116,11 @@ internal sealed class EtcdLeaseService(
             return denied;
         }
 
+        if (call.Node.Sites.CheckLease(request.ID, isRenewal: false) is { } standby)
+        {
+            return EtcdStatus.Standby(standby.Detail);
+        }
+
         // Term 0 marks a revocation, which applies in any term. Only an expiry names the term in which it was noticed.
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([request.ID], Term: 0)));
 

@@ -225,6 +225,14 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
 
     private async ValueTask<Reply> RenewOnLeaderAsync(EtcdCall step, long[] ids)
     {
+        if (
+            ids.Select(id => api.Sites.CheckLease(id, isRenewal: true)).OfType<Problem>().FirstOrDefault() is
+            { } standby
+        )
+        {
+            return EtcdStatus.Standby(standby.Detail);
+        }
+
         var responses = await LeaseRequests.RenewAsync(api, ids, step.Deadline.Token);
         if (responses.Any(static response => response is LeaseResponse.NotLeader))
         {

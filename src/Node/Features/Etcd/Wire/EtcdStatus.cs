@@ -168,4 +168,7 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
 
     /// <summary>The status for a feature that is not supported. The text says what to do instead.</summary>
     public static EtcdStatus Unsupported(string instead) => new(StatusCode.Unimplemented, instead);
+
+    /// <summary>The call would change rows that another site has taken over.</summary>
+    public static EtcdStatus Standby(string why) => new(StatusCode.FailedPrecondition, why);
 }

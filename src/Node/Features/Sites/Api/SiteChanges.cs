@@ -316,10 +316,11 @@ internal sealed class SiteChanges(
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
+        var sites = request.Node.Get<SiteService>();
+        var head = page.Head with { Offer = PageFeatures.Of(Format).Failovers ? sites.Offers.To(name) : null };
+
         // Omit the tables that the site has cached.
-        var head = accepted.List is { } cachedList
-            ? request.Node.Get<SiteService>().SentTableLists.ToDelta(name, cachedList, page.Head)
-            : page.Head;
+        head = accepted.List is { } cachedList ? sites.SentTableLists.ToDelta(name, cachedList, head) : head;
         // The head also reports how large a transaction this site's disks can take.
         head = PageFeatures.Of(Format).MaxWeight
             ? head with

@@ -17,6 +17,18 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
     public Problem? CheckSize(IRowReader rows, IEnumerable<Table> tables, Transaction transaction) =>
         SharedTransactionSize.Check(service, rows, tables, transaction);
 
+    public Problem? CheckLease(long lease, bool isRenewal) =>
+        SharedLeases.FindActiveSite(node.Store, node.Definitions, lease, isRenewal) is { } active
+            ? new Problem(
+                ProblemCode.NotHome,
+                $"this site is a standby, and the lease has shared rows: change them at the site {active}; "
+                    + "nothing changed"
+            )
+            {
+                Retryable = true,
+            }
+            : null;
+
     public byte[]? RenewalOf(long lease) => SharedLeases.RenewalOf(node.Store, node.Definitions, lease);
 
     // Omitting the sites ends the sharing only if that can be the request's one purpose. Any other caller may be a

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 
@@ -18,6 +19,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// </remarks>
 internal sealed class DefinitionChooser(LocalSite local)
 {
+    /// <summary>A stored definition states the members that a request to ensure a table may omit.</summary>
+    private static readonly JsonElement _allStated = JsonElement.Parse("""{"key":true,"conflicts":true}""");
+
     /// <summary>
     /// For each table, the two definitions that were last found to need no change. Every page lists all tables, and
     /// this saves comparing the unchanged ones again.
@@ -58,7 +62,7 @@ internal sealed class DefinitionChooser(LocalSite local)
         if (!AreCompatible(pair, localTable, isJoining))
         {
             var advice = ShareAdvice.OfDifferent(name, pair.Local, remote, pair.RemoteSite);
-            throw new LinkException(LinkReason.Definition, advice);
+            return UniteEnsured(name, pair, isJoining) ?? throw new LinkException(LinkReason.Definition, advice);
         }
 
         if (IsOwnerDroppedByMistake(pair, localTable, head))
@@ -81,6 +85,52 @@ internal sealed class DefinitionChooser(LocalSite local)
         _settled[name] = (localTable.Revision, remote);
         return null;
     }
+
+    /// <summary>
+    /// Joins two tables that were ensured before either site heard of the other's. The owner stores their union as a
+    /// later edition, and the other site adopts that. Of two owners, the lower name wins.
+    /// </summary>
+    /// <returns>Null if this site must wait, for the owner or for an operator.</returns>
+    private TableDefinition? UniteEnsured(string name, DefinitionPair pair, bool isJoining)
+    {
+        using var rows = local.Store.Read();
+        var (here, there) = (pair.Local, pair.Remote);
+        if (
+            !here.IsEnsured
+            || !here.Sites.ToHashSet().SetEquals(there.Sites)
+            || SiteRow.Read(rows, pair.RemoteSite)?.Copied.Any(copy => copy.Table == name) != false
+        )
+        {
+            return null;
+        }
+
+        var losesOwner =
+            !pair.HaveSameOwner && (isJoining || string.CompareOrdinal(pair.RemoteOwner, pair.LocalOwner) < 0);
+        if (losesOwner || pair.LocalOwner != pair.LocalSite)
+        {
+            return
+                pair.IsRemoteNewer && Unite(name, there, here) is { } both && SitesDefinition.IsSameShape(both, there)
+                ? pair.AdoptRemote(there.Sites, there.Sharing.Edition)
+                : null;
+        }
+
+        var edition = Math.Max(here.Sharing.Edition, there.Sharing.Edition) + 1;
+        var isLocalNewer = here.Sharing.Edition > there.Sharing.Edition;
+        return Unite(name, here, there) is { } union && !(isLocalNewer && SitesDefinition.IsSameShape(union, here))
+            ? union with
+            {
+                Sharing = here.Sharing with { Edition = edition },
+            }
+            : null;
+    }
+
+    /// <summary>The owner's definition, widened so that the rows of both sites fit; null if they contradict.</summary>
+    private static TableDefinition? Unite(string name, TableDefinition ofOwner, TableDefinition other) =>
+        new DefinitionUnion(name, ofOwner, other, _allStated, mayChange: true) is { Conflict: null } union
+        && DefinitionChange.Decide(ofOwner, union.Definition, out var united) is null
+        && IsValidSuccessor(other, united, olderIsInSync: false)
+            ? united
+            : null;
 
     /// <summary>Another site must not gain access to an unshared local table just by naming it.</summary>
     private static void ThrowIfNotSharedHere(string name, DefinitionPair pair)

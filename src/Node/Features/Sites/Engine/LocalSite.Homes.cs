@@ -21,7 +21,10 @@ internal sealed partial record LocalSite
 
     /// <summary>Writes the failovers, unless they have changed since they were read.</summary>
     public Task StoreAsync(KnownFailovers failovers, CancellationToken stop) =>
-        ProposeAsync(failovers.ToConditionalWrite(), EntryFormats.OfFailovers, stop);
+        ProposeAsync((failovers with { ChangedAt = Now }).ToConditionalWrite(), EntryFormats.OfFailovers, stop);
+
+    public Task StoreOfferAsync(Operation write, CancellationToken stop) =>
+        ProposeAsync(Transaction.Of(write), EntryFormats.OfHandovers, stop);
 
     /// <summary>
     /// Stores the definitions that differ, many in each entry, because writes are rejected while homes move. The same

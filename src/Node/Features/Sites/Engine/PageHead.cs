@@ -76,6 +76,12 @@ internal sealed record PageHead(
     public ImmutableArray<SiteFailover>? Failovers { get; init; }
 
     /// <summary>
+    /// The text of its offer (<see cref="HandoverOffers"/>); null or empty for none. With <see cref="Gone"/>, null says
+    /// that it is unchanged.
+    /// </summary>
+    public string? Offer { get; init; }
+
+    /// <summary>
     /// The time of the first transaction of a page of the log that has changes; null for none, or if not reported.
     /// </summary>
     public long? FirstTime { get; init; }

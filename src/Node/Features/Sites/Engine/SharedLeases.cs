@@ -32,6 +32,26 @@ internal static class SharedLeases
             : null;
     }
 
+    /// <summary>
+    /// The site that has taken over rows which a lease's renewal or end would change; null for none. The renewal of a
+    /// client's lease changes no row.
+    /// </summary>
+    public static string? FindActiveSite(IStateMachine store, Definitions definitions, long id, bool isRenewal)
+    {
+        using var rows = store.Read();
+        return
+            KnownFailovers.Read(rows).StandbyOf is { } active
+            && (!isRenewal || IsShared(rows, definitions, id))
+            && rows.RowsOfLease(id)
+                .Select(static row => row.Table)
+                .Distinct()
+                .Any(table =>
+                    definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(active) == true
+                )
+            ? active
+            : null;
+    }
+
     /// <summary>Moves the deadlines of leases to a full TTL from now, through the log.</summary>
     public static async Task RenewAsync(LocalSite local, IEnumerable<long> leases, CancellationToken stop)
     {

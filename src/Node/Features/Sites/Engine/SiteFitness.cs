@@ -1,10 +1,11 @@
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Judges on the leader whether clients of shared tables should come to this site. A site that can't be reached never
-/// counts against it, and neither does a standby: the site that is left must serve.
+/// Judges on the leader whether clients of shared tables should come to this site. A site that can't be reached counts
+/// against it only if writes wait for that site. The same goes for a standby: the site that is left must serve.
 /// </summary>
 internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> linkOf)
 {
@@ -23,10 +24,20 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         }
 
         return SiteRow
-            .ReadAll(rows)
-            .Others.Select(site => WhyBehind(site, failovers.Of(site.Name)?.IsStandby == true))
-            .FirstOrDefault(static why => why is not null);
+                .ReadAll(rows)
+                .Others.Select(site => WhyBehind(site, failovers.Of(site.Name)?.IsStandby == true))
+                .FirstOrDefault(static why => why is not null)
+            ?? WhyBlocked(rows);
     }
+
+    private string? WhyBlocked(IRowReader rows) =>
+        local.Store.HasHomes
+        && OwnSite.Read(rows)?.Name is { } self
+        && SitePageBuilder
+            .SharedTables(rows, local.Definitions)
+            .Any(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
+            ? "this site writes the rows whose home it is only once it has caught up with all other sites"
+            : null;
 
     private string? WhyBehind(SiteRow site, bool isStandby)
     {

@@ -87,6 +87,12 @@ internal sealed record SiteRow(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsSuspended { get; init; }
 
+    /// <summary>
+    /// Whether an unfinished copy brings missing rows. A new leader's copy begins with rows that it has.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsFilling { get; init; }
+
     /// <summary>Its name: the row's key.</summary>
     [JsonIgnore]
     public string Name { get; set; } = "";

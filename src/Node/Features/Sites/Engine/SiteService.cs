@@ -31,6 +31,7 @@ internal sealed class SiteService : IAsyncDisposable
         BacklogLimit = options.SiteBacklog;
         Client = new SiteClient(options, local.Time);
         Owners = new TableOwners(local, Client);
+        Offers = new HandoverOffers(local);
         _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
         _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
         _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
@@ -62,6 +63,8 @@ internal sealed class SiteService : IAsyncDisposable
     public SiteClient Client { get; }
 
     public TableOwners Owners { get; }
+
+    public HandoverOffers Offers { get; }
 
     /// <summary>Tells other sites from copies of their disks.</summary>
     public SiteClaims Claims { get; }

@@ -31,9 +31,12 @@ internal sealed class TableLists
         var otherSharings = head.SharedWithOthersOnly ?? [];
         var hasSameOtherSharings = last is not null && last.SharedWithOthersOnly.SequenceEqual(otherSharings);
         var list =
-            last is not null && hasSameOtherSharings && last.Tables.SequenceEqual(head.Tables)
+            last is not null
+            && hasSameOtherSharings
+            && last.Offer == head.Offer
+            && last.Tables.SequenceEqual(head.Tables)
                 ? last
-                : CacheNewList(site, head.Tables, otherSharings);
+                : CacheNewList(site, head.Tables, otherSharings, head.Offer);
 
         // The receiver does not have the list that was last sent from this node, so it gets the complete head.
         if (last is null || last.Id != cachedByReceiver)
@@ -45,7 +48,7 @@ internal sealed class TableLists
         var isUnchanged = list.Id == cachedByReceiver;
         if (isUnchanged)
         {
-            return head with { List = list.Id, Tables = [], Gone = [], SharedWithOthersOnly = null };
+            return head with { List = list.Id, Tables = [], Gone = [], SharedWithOthersOnly = null, Offer = null };
         }
 
         var removed = last
@@ -56,6 +59,7 @@ internal sealed class TableLists
             List = list.Id,
             Tables = [.. head.Tables.Except(last.Tables)],
             Gone = [.. removed],
+            Offer = last.Offer == head.Offer ? null : head.Offer ?? "",
             SharedWithOthersOnly = hasSameOtherSharings ? null : otherSharings,
         };
     }
@@ -78,6 +82,7 @@ internal sealed class TableLists
             {
                 Tables = ApplyDelta(before.Tables, head.Tables, gone),
                 SharedWithOthersOnly = head.SharedWithOthersOnly ?? before.SharedWithOthersOnly,
+                Offer = head.Offer ?? before.Offer,
                 Gone = null,
             };
         }
@@ -85,7 +90,7 @@ internal sealed class TableLists
         // A sender that does not cache lists sends no id.
         if (head.List is { } id)
         {
-            _last[site] = new TableList(id, head.Tables, head.SharedWithOthersOnly ?? []);
+            _last[site] = new TableList(id, head.Tables, head.SharedWithOthersOnly ?? [], head.Offer);
         }
 
         return head;
@@ -98,10 +103,11 @@ internal sealed class TableLists
     private TableList CacheNewList(
         string site,
         ImmutableArray<AdvertisedTable> tables,
-        ImmutableArray<OtherSharing> otherSharings
+        ImmutableArray<OtherSharing> otherSharings,
+        string? offer
     )
     {
-        var list = new TableList(SiteIds.New(site), tables, otherSharings);
+        var list = new TableList(SiteIds.New(site), tables, otherSharings, offer);
         _last[site] = list;
         return list;
     }
@@ -130,5 +136,6 @@ internal sealed class TableLists
 internal sealed record TableList(
     ulong Id,
     ImmutableArray<AdvertisedTable> Tables,
-    ImmutableArray<OtherSharing> SharedWithOthersOnly
+    ImmutableArray<OtherSharing> SharedWithOthersOnly,
+    string? Offer
 );

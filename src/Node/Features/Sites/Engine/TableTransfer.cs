@@ -110,6 +110,7 @@ internal sealed class TableTransfer(
         CancellationToken stop
     )
     {
+        LacksRows |= site.IsFilling;
         var localTables = tables.Select(static table => table.Local).ToList();
         using (var rows = local.Store.Read())
         {
@@ -148,7 +149,8 @@ internal sealed class TableTransfer(
 
         // Applies the chunks that have ended; the one that is still being filled stays. Each entry also rewrites the
         // site's row, on the condition that it is unchanged, so the next one needs the row with its new revision.
-        async Task ApplyEndedChunksAsync() => site = await _buffered.ApplyEndedAsync(local, site, localTables, stop);
+        async Task ApplyEndedChunksAsync() =>
+            site = await _buffered.ApplyEndedAsync(local, site with { IsFilling = LacksRows }, localTables, stop);
     }
 
     /// <summary>Keeps the vector of forgotten tombstones from a table's first page, if it adds anything here.</summary>
@@ -187,6 +189,7 @@ internal sealed class TableTransfer(
             Position = revision,
             Mark = _markAtRevision,
             IdleSince = null,
+            IsFilling = false,
             Relayed = null,
             Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
             // The first copy counts as a comparison, so that the next one is due only after a full period.

@@ -24,6 +24,9 @@ internal static class WriteFence
         CancellationToken stop
     )
     {
+        // The guards must be here before a phase or a home lets this site write their rows.
+        await HandoverOffers.StoreAsync(local, site, head, stop);
+
         // No page may raise the state version.
         if (
             head.Failovers is { } shown

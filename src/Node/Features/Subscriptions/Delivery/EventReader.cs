@@ -53,6 +53,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     /// <param name="owner">Whom it reads for. Owners take turns at scanning the history.</param>
     /// <param name="wake">Called when there may be more.</param>
     public EventReader(
+        string name,
         SubscriptionDefinition definition,
         string owner,
         SubscriptionProgress saved,
@@ -65,7 +66,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _definition = definition;
         _store = hub.Store;
         _sink = sink;
-        _selector = new EventSelector(definition, node.Tables);
+        _selector = new EventSelector(name, definition, node.Tables);
         _openView = () => _view ??= _store.Read();
         _remainingKeys = KeyRange.Prefix(definition.PrefixBytes());
 

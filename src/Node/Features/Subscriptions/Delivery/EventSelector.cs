@@ -17,8 +17,9 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// The subscription. <c>Where</c> filters rows by their columns, <c>Changed</c> lists the columns of which an update
 /// must change one, and <c>By</c> is the column whose value chooses the lane in place of the key.
 /// </param>
-internal sealed class EventSelector(SubscriptionDefinition definition, Definitions tables)
+internal sealed class EventSelector(string name, SubscriptionDefinition definition, Definitions tables)
 {
+    private readonly ExpiryEvents _expiries = new(name);
     private readonly byte[] _table = Encoding.UTF8.GetBytes(definition.Table ?? "");
     private readonly byte[][] _changedColumns = [.. definition.Changed.Select(Encoding.UTF8.GetBytes)];
     private readonly byte[]? _orderColumn = definition.By is null ? null : Encoding.UTF8.GetBytes(definition.By);
@@ -127,6 +128,15 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private bool IsOwn(IChangeIterator change, string site, Func<IRowReader> rows)
     {
         _localSite ??= OwnSite.Read(rows());
+        if (
+            _localSite is not null
+            && change.Kind == ChangeOperation.Delete
+            && _expiries.IsReassigned(rows(), change, site, _localSite.Name)
+        )
+        {
+            return site != _localSite.Name;
+        }
+
         if (_localSite is null || site != _localSite.Name)
         {
             return false;

@@ -41,6 +41,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
 
             // This progress is never saved. It only tells the reader where to start, so it needs no cluster id.
             _reader = new EventReader(
+                subscription.Name,
                 subscription.Definition,
                 subscription.BudgetOwner,
                 new SubscriptionProgress(Cluster: 0, Reached: from),

@@ -51,6 +51,7 @@ internal sealed class WindowFiller(
     public async Task RunAsync()
     {
         using var reader = new EventReader(
+            subscription.Name,
             subscription.Definition,
             subscription.BudgetOwner,
             start,

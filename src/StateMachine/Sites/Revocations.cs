@@ -1,0 +1,46 @@
+using System.Text;
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>
+/// Keeps <see cref="SystemTables.Revoked"/>, by which <c>site check</c> tells a revoked token or a deleted issuer from
+/// one that was never copied. Replacing a secret revokes it too, and storing it again lifts the revocation.
+/// </summary>
+internal static class Revocations
+{
+    /// <param name="row">A changed row of <c>$tokens</c> or <c>$issuers</c>.</param>
+    public static void Record(Overlay rows, OverlayRow row)
+    {
+        using var before = row.Before.Exists ? JsonDocument.Parse(rows.ValueBefore(row)) : null;
+        using var after = row.Metadata.Exists ? JsonDocument.Parse(row.Value) : null;
+        var (revoked, valid) = (KeyOf(row, before), KeyOf(row, after));
+        if (revoked is not null && revoked != valid)
+        {
+            var json = new RowJson();
+            json.Begin('{');
+            json.Member("at", rows.Time);
+            json.Member("expires", before!.RootElement.TryGetProperty("expires", out var end) ? end.ToString() : null);
+            json.End('}');
+            rows.Put(SystemTables.Revoked, Encoding.UTF8.GetBytes(revoked), SystemTables.ContentType, json.ToArray());
+        }
+
+        if (valid is not null)
+        {
+            rows.Delete(SystemTables.Revoked, Encoding.UTF8.GetBytes(valid));
+        }
+    }
+
+    private static string? KeyOf(OverlayRow row, JsonDocument? value)
+    {
+        var name = Encoding.UTF8.GetString(row.Id.Key);
+        return value?.RootElement switch
+        {
+            null => null,
+            // Readers must not get the hash of a password.
+            { } user when user.TryGetProperty("salt", out _) => $"token/{name}",
+            { } token when token.TryGetProperty("sha256", out var hash) => $"token/{name}/{hash}",
+            _ => $"issuer/{name}",
+        };
+    }
+}
