@@ -41,6 +41,14 @@ internal sealed class SiteFailovers(IReadOnlyList<Site> sites, SiteUsers users, 
         }
     }
 
+    /// <summary>Fails over and back as planned, under clients that retry and hold locks.</summary>
+    public async Task<BalancedClients> CycleAsync(int cycles)
+    {
+        var clients = new BalancedClients(sites);
+        await clients.RunAsync(_drill, cycles);
+        return clients;
+    }
+
     /// <summary>The first site goes on writing while it is cut off.</summary>
     public Task ForcedAsync()
     {

@@ -34,16 +34,29 @@ internal static class SitesCommand
             DefaultValueFactory = _ => 3,
         };
         clusters.AcceptOnlyFromAmong("2", "3", "4", "5", "6", "7", "8");
-        var command = new JudgedCommand("sites", _mutants, (run, stop) => RunAsync(run, clusters, stop)).Create(
+        var cycles = new Option<int?>("--failovers")
+        {
+            Description = "Runs only so many planned failovers and failbacks, behind a load balancer.",
+        };
+        cycles.Validators.Add(static result =>
+        {
+            if (result.Tokens is [var token] && int.TryParse(token.Value, out var count) && count < 1)
+            {
+                result.AddError("--failovers must be at least 1.");
+            }
+        });
+        var command = new JudgedCommand("sites", _mutants, (run, stop) => RunAsync(run, clusters, cycles, stop)).Create(
             "Has clusters share tables under faults inside and between them, sets one back and loses one."
         );
         command.Add(clusters);
+        command.Add(cycles);
         return command;
     }
 
     private static async Task<IReadOnlyList<Violation>> RunAsync(
         JudgedRun run,
         Option<int> clusters,
+        Option<int?> cycles,
         CancellationToken stop
     )
     {
@@ -56,7 +69,8 @@ internal static class SitesCommand
         return await sites.RunAsync(
             run.Parsed.GetValue(clusters),
             run.Faults,
-            skewsClocks: run.Machine.WhyNoShim is null
+            skewsClocks: run.Machine.WhyNoShim is null,
+            run.Parsed.GetValue(cycles)
         );
     }
 }

@@ -34,8 +34,14 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     private List<Site> Alive => _sites.FindAll(static site => site.Nodes.Count > 0);
 
     /// <summary>Runs the phases, and stops at the first violation.</summary>
+    /// <remarks>With <paramref name="cycles"/>, it runs only so many planned failovers and failbacks.</remarks>
     /// <exception cref="HarnessException">The run could not be checked.</exception>
-    public async Task<IReadOnlyList<Violation>> RunAsync(int clusters, IReadOnlyList<Fault> faults, bool skewsClocks)
+    public async Task<IReadOnlyList<Violation>> RunAsync(
+        int clusters,
+        IReadOnlyList<Fault> faults,
+        bool skewsClocks,
+        int? cycles
+    )
     {
         for (var at = 0; at < clusters; at++)
         {
@@ -50,6 +56,11 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         var load = new SiteLoad(_sites, _workers, _users, _history, new Random(_chance.Next()));
         var second = _sites[1];
         var failovers = new SiteFailovers(_sites, _users, links, new Random(_chance.Next()));
+        if (cycles is not null)
+        {
+            return await CycleAsync(failovers, cycles.Value);
+        }
+
         var (planned, forced) = (
             $"{_sites[0].Name} fails over and back",
             $"{_sites[0].Name} is cut off and taken over"
@@ -91,6 +102,11 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
                 console.WriteLine($"  judged: {failovers.Grants} grants of unique keys");
             }
 
+            if (broken.Count == 0 && name == planned)
+            {
+                broken.AddRange(await CycleAsync(failovers, cycles: 2));
+            }
+
             if (broken.Count > 0)
             {
                 return broken;
@@ -103,6 +119,14 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() =>
         await Task.WhenAll(_sites.Select(static site => site.DisposeAsync().AsTask()));
+
+    private async Task<List<Violation>> CycleAsync(SiteFailovers failovers, int cycles)
+    {
+        console.WriteLine($"{_sites[0].Name} fails over and back behind a load balancer");
+        var clients = await failovers.CycleAsync(cycles);
+        console.WriteLine($"  judged: {clients.Summary}");
+        return [.. clients.Violations, .. _sites.SelectMany(static site => site.Run.Violations)];
+    }
 
     private async Task StartAsync(int at, IReadOnlyList<Fault> faults, bool skewsClocks)
     {

@@ -33,7 +33,10 @@ internal sealed record Failure(
                 unknown.Message,
                 "Read the row before writing again. In a table with a leader, --if-match or --if-none-match does that.",
                 Outcome.Unknown
-            ),
+            )
+            {
+                IsRetryUnsafe = unknown.Problem?.Field is "Idempotency-Repeat",
+            },
             LockHeldException held => new(
                 ExitCodes.NotAcquired,
                 "held",
@@ -71,6 +74,13 @@ internal sealed record Failure(
                 denied.Code!,
                 denied.Message,
                 "Give a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN; 'raftctl token create' makes one."
+            ),
+            RaftClusterException { Problem.Field: "Idempotency-Key", Outcome: Outcome.Applied } moved => new(
+                ExitCodes.NotOnEveryDisk,
+                moved.Code!,
+                moved.Message,
+                "Read the rows for the results.",
+                moved.Outcome
             ),
             RaftClusterException { Code: "durability-timeout", Outcome: Outcome.Applied } late => new(
                 ExitCodes.NotOnEveryDisk,
@@ -207,15 +217,18 @@ internal sealed record Failure(
     /// reports <c>copies-timeout</c>, or <c>absent</c> with an unknown outcome.
     /// </remarks>
     internal Failure WithIdempotencyKey(string? key) =>
-        key is null || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
+        key is null || IsRetryUnsafe || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
             ? this
             : this with
             {
                 Key = key,
                 Hint =
                     $"The same command with --idempotency-key {key} is safe: it happens once. "
-                    + "Only in a table without a leader it is a new write, so there read the row first.",
+                    + "In a leaderless table, or after a forced site failover, read the row first.",
             };
+
+    /// <summary>Whether a node has rejected a retry, which a new command would send as a first attempt.</summary>
+    private bool IsRetryUnsafe { get; init; }
 
     /// <summary>The idempotency key to retry with, for the JSON output; null for none.</summary>
     private string? Key { get; init; }

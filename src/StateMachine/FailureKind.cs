@@ -57,6 +57,12 @@ public enum FailureKind : byte
 
     /// <summary>This site has failed over to another, and writes no table that they share until the failback.</summary>
     Standby = 17,
+
+    /// <summary>Another site has applied an earlier attempt, whose results mean nothing here.</summary>
+    AppliedElsewhere = 18,
+
+    /// <summary>A site that was taken over by force may have applied an earlier attempt.</summary>
+    InDoubt = 19,
 }
 
 public static class FailureKinds
@@ -69,5 +75,6 @@ public static class FailureKinds
         kind is FailureKind.TooManyOrigins or FailureKind.Standby;
 
     /// <summary>Whether a retry may succeed, so that the outcome is not stored under an idempotency key.</summary>
-    public static bool IsTemporary(this FailureKind kind) => kind == FailureKind.TableChanged || kind.IsOfSiteState();
+    public static bool IsTemporary(this FailureKind kind) =>
+        kind is FailureKind.TableChanged or FailureKind.InDoubt || kind.IsOfSiteState();
 }

@@ -12,4 +12,37 @@ public sealed record IdempotencyOptions(string Key, Hash128 RequestHash, long Ke
 {
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaximumKeyLength = 512;
+
+    /// <summary>The default, unless the cluster is a site and has <see cref="EntryFormats.OfReceipts"/>.</summary>
+    public SiteAttempt Attempt { get; init; }
+
+    public ClientRequest Request => Attempt.Original ?? new(Key, RequestHash);
 }
+
+/// <summary>Identifies a caller's request at every site.</summary>
+/// <param name="Key">Its idempotency key, in the caller's namespace.</param>
+public sealed record ClientRequest(string Key, Hash128 Hash)
+{
+    /// <summary>The longest key, in bytes. It leaves space for the prefix of a receipt's key.</summary>
+    public const int MaximumKeyLength = 256;
+
+    internal void Write(ByteWriter writer)
+    {
+        writer.Text(Key, MaximumKeyLength, "a caller's key is within its limits");
+        writer.Hash(Hash);
+    }
+
+    internal static ClientRequest Read(scoped ref SpanReader reader) =>
+        new(reader.Text(MaximumKeyLength, "caller's key"), reader.Hash("caller's hash"));
+}
+
+/// <summary>Relates an attempt of a write to those at other sites.</summary>
+/// <param name="Original">The request before another site forwarded it; null if its key and hash are the same.</param>
+/// <param name="FirstTriedAt">
+/// When the first attempt began, in microseconds since 1970; 0 unless the client reports that it may have been applied.
+/// </param>
+/// <param name="MarkerDelta">
+/// If not 0, the key is a marker, which counts the attempts that another site may have applied. This is 1 before an
+/// attempt is sent, and -1 once it is known to have had no effect.
+/// </param>
+public readonly record struct SiteAttempt(ClientRequest? Original = null, long FirstTriedAt = 0, sbyte MarkerDelta = 0);

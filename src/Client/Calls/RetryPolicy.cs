@@ -57,6 +57,9 @@ internal static class RetryPolicy
             // A table without a leader had too few replicas for the write in time, or has rejected a retry as unsafe.
             // Such a table stores no outcomes, so a further retry could not find out whether the write was applied.
             (Attempt.Responded { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
+            // A site has taken over by force, and can't know what became of an attempt at the lost one.
+            (Attempt.Responded { Problem: { Outcome: Outcome.Unknown, Field: "Idempotency-Repeat" } }, _) =>
+                Verdict.Unknown,
             // The row belongs to another site (its home), which has applied the write. A retry with the same key keeps
             // waiting until the write has replicated to this site.
             (Attempt.Responded { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>

@@ -36,6 +36,24 @@ internal static class Rejections
                 failed,
                 change.FieldOf(failed)
             ),
+            Outcome.Failed { Kind: FailureKind.AppliedElsewhere } => new Problem(
+                ProblemCode.DurabilityTimeout,
+                "an earlier attempt was applied before a site failover, and its results are not available here; "
+                    + "do not send it again",
+                HeaderNames.IdempotencyKey
+            )
+            {
+                Outcome = ProblemOutcome.Applied,
+            },
+            Outcome.Failed { Kind: FailureKind.InDoubt } failed => new Problem(
+                ProblemCode.CommitTimeout,
+                $"the site {failed.Detail} may have applied an earlier attempt before its forced failover, "
+                    + "so this retry was not applied; the outcome is unknown until that site returns",
+                HeaderNames.IdempotencyRepeat
+            )
+            {
+                Outcome = ProblemOutcome.Unknown,
+            },
             Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
             {
                 Revision = failed.Revision,
@@ -63,7 +81,7 @@ internal static class Rejections
         new(
             ProblemCode.PreconditionFailed,
             rowRevision > 0
-                ? $"the row is at revision {rowRevision}; nothing changed"
+                ? $"the row is at revision {rowRevision}; nothing changed{options.IfMatch?.WeakTagHint(rowRevision)}"
                 : "there is no such row; nothing changed",
             options.IfMatch is null ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch
         )

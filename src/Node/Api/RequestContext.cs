@@ -175,6 +175,12 @@ internal abstract partial class RequestContext : IRowMeter
     /// <summary>A hash of the parts that <see cref="HashOf"/> leaves out; null if it has none.</summary>
     public virtual Hash128? Variant => null;
 
+    /// <summary>What the client reports about earlier attempts (<c>Idempotency-Repeat</c>); null for nothing.</summary>
+    public virtual string? Repeat => null;
+
+    /// <summary>Whether another site has forwarded it, with a token that may speak for that site's callers.</summary>
+    public bool IsFromSite => Options.From is not null && Caller is null or { Right: Right.Admin } or { IsSite: true };
+
     public Deadline StartDeadline()
     {
         var deadline = Deadline.Start(Wait, Node);

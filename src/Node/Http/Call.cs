@@ -163,11 +163,10 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// trusted only from a site, an administrator, or where no tokens are required. Otherwise a client could send
     /// another request's hash, and get the stored outcome of a request that it may not make.
     /// </remarks>
-    public override Hash128 HashOf(ReadOnlySpan<byte> body)
-    {
-        var isTrusted = Caller is null or { Right: Right.Admin } or { IsSite: true };
-        return Options.From?.Hash is { } originalHash && isTrusted ? originalHash : RequestHash.Of(this, body);
-    }
+    public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
+        Options.From?.Hash is { } originalHash && IsFromSite ? originalHash : RequestHash.Of(this, body);
+
+    public override string? Repeat => Request.Headers[HeaderNames.IdempotencyRepeat];
 
     public override Hash128? Variant => RequestHash.OfVariant(this);
 
@@ -216,6 +215,12 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
                 "If-None-Match names no tag that a row can have, so it would guard nothing: "
                     + "write * without quotes for 'only if there is no row', or a revision in quotes"
             );
+        }
+
+        if (Request.Headers.ContentRange.Count > 0 && IsWrite)
+        {
+            // Not rejected, because an uploader may store each part under a key of its own.
+            Response.Headers.Warning = "299 - \"Content-Range is ignored: the body is taken as the whole value\"";
         }
 
         _options = options;

@@ -127,6 +127,8 @@ internal sealed partial class EntryApplication
 
     private void Write(OverlayRow row, long revision)
     {
+        _hasWrittenSharedRows |= row.Id.Table.AsSpan().SequenceEqual("$versions"u8);
+
         // Find also selects the row that _rows.Write and _rows.Remove act on.
         var found = _rows.Find(row.Id.Table, row.Id.Key);
         Invariant.Holds(found == row.Before, "nothing is written while a transaction is decided");

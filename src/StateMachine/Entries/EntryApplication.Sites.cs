@@ -63,6 +63,12 @@ internal sealed partial class EntryApplication
                 continue;
             }
 
+            if (change.Kind == SiteChangeKind.Receipt)
+            {
+                StoreReceipt(position, overlay, change.Record.Span);
+                continue;
+            }
+
 #if CHAOS
             hasTransactionEnded |= Mutant.Is(SiteMutants.SplitTransaction);
 #endif

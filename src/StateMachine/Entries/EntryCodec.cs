@@ -139,11 +139,14 @@ public static class EntryCodec
         Expect.That(HasValidLength(encodedTransaction), "a transaction is as long as it says");
         var writer = StartWithLengthPlaceholder();
         var inner = encodedTransaction[LengthPrefix..];
-        if (KindOf(encodedTransaction) == CommandKind.Later)
+        inner = KindOf(encodedTransaction) == CommandKind.Later ? inner[LengthOfLater..] : inner;
+        var format = FormatOf(encodedTransaction);
+        format = key is null || key.Attempt == default ? format : Math.Max(format, EntryFormats.OfReceipts);
+        if (format > EntryFormats.OfTransactions)
         {
             // The "later" prefix moves in front of the envelope, because FormatOf looks only at the first kind.
-            writer.Bytes(inner[..LengthOfLater]);
-            inner = inner[LengthOfLater..];
+            writer.U8((byte)CommandKind.Later);
+            writer.U8(format);
         }
 
         Expect.That(

@@ -17,7 +17,7 @@ public static class KeyProbe
 
     public static byte[] Encode(IdempotencyOptions key) => EntryCodec.EncodeInEnvelope(key, [], _transaction);
 
-    /// <summary>The idempotency key of an encoded transaction; null if it has none.</summary>
+    /// <summary>The idempotency key of an encoded transaction, the same for all attempts; null for none.</summary>
     public static IdempotencyOptions? KeyOf(ReadOnlySpan<byte> transaction)
     {
         // A follower of a later release may forward a format that this code can't read. Such a transaction is rejected
@@ -28,8 +28,13 @@ public static class KeyProbe
         }
 
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        return EntryCodec.ReadKind(ref reader) == CommandKind.Enveloped
-            ? TransactionEnvelope.Read(ref reader).Key
+        return
+            EntryCodec.ReadKind(ref reader) == CommandKind.Enveloped
+            && TransactionEnvelope.Read(ref reader).Key is { } key
+            ? key with
+            {
+                Attempt = default,
+            }
             : null;
     }
 }

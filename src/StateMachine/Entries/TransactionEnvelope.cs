@@ -5,8 +5,9 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// The idempotency key and the fences that wrap a transaction. They are checked in this order, before it runs.
 /// <code>
-/// envelope = flags:u8 (1 a key follows),
+/// envelope = flags:u8 (1 a key follows, 2 a key and an attempt follow),
 ///         [key length:u16, key, request hash:16 bytes (big-endian), kept for in ms:i64, kept at most:u32],
+///         [has original:u8, [key length:u16, key, hash:16 bytes], first tried at:i64, marker delta:i8],
 ///         count:u8, (lock name length:u16, lock name, fence:i64) × count
 /// </code>
 /// "Kept for" and "kept at most" limit the age and the number of stored outcomes. They travel in the entry, so that
@@ -18,9 +19,17 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
 {
     public const int MaximumFences = byte.MaxValue;
 
+    private const byte WithKey = 1;
+    private const byte WithAttempt = 2;
+
     internal static void Write(ByteWriter writer, IdempotencyOptions? key, ReadOnlySpan<Fence> fences)
     {
-        writer.Flag(key is not null);
+        var attempt = key?.Attempt ?? default;
+        writer.U8(
+            key is null ? default
+            : attempt == default ? WithKey
+            : WithAttempt
+        );
         if (key is not null)
         {
             Expect.That(key.Key.Length >= 1, "an idempotency key is within its limits");
@@ -29,6 +38,14 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
             writer.Hash(key.RequestHash);
             writer.I64(key.KeepForMs);
             writer.U32((uint)key.KeepAtMost);
+        }
+
+        if (attempt != default)
+        {
+            writer.Flag(attempt.Original is not null);
+            attempt.Original?.Write(writer);
+            writer.I64(attempt.FirstTriedAt);
+            writer.U8(unchecked((byte)attempt.MarkerDelta));
         }
 
         Expect.That(fences.Length <= MaximumFences, "a transaction's fences are within their limit");
@@ -43,7 +60,10 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
 
     internal static TransactionEnvelope Read(scoped ref SpanReader reader)
     {
-        var key = reader.Flag("frame flags") ? ReadKey(ref reader) : null;
+        var flags = reader.U8("frame flags");
+        reader.Require(flags <= WithAttempt, "frame flags are unknown");
+        var key = flags >= WithKey ? ReadKey(ref reader) : null;
+        key = flags == WithAttempt ? key! with { Attempt = ReadAttempt(ref reader) } : key;
         var count = reader.U8("fence count");
         var fences = ImmutableArray.CreateBuilder<Fence>(count);
         for (var i = 0; i < count; i++)
@@ -56,6 +76,13 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
 
         return new TransactionEnvelope(key, fences.MoveToImmutable());
     }
+
+    private static SiteAttempt ReadAttempt(scoped ref SpanReader reader) =>
+        new(
+            reader.Flag("has original") ? ClientRequest.Read(ref reader) : null,
+            reader.I64("first tried at"),
+            unchecked((sbyte)reader.U8("marker delta"))
+        );
 
     private static IdempotencyOptions ReadKey(scoped ref SpanReader reader)
     {

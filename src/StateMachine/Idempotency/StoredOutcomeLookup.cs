@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Sites;
+
 namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>Looks up stored outcomes in a read view, without proposing an entry.</summary>
@@ -10,7 +12,13 @@ public static class StoredOutcomeLookup
     public static (Hash128 RequestHash, Outcome Outcome)? FindStoredOutcome(
         this IRowReader rows,
         IdempotencyOptions options
-    )
+    ) => Find(rows, options) is { } stored ? (stored.RequestHash, stored.Outcome) : null;
+
+    /// <summary>Whether proposing the request would replay a <see cref="Receipt"/>.</summary>
+    public static bool HasReceipt(this IRowReader rows, IdempotencyOptions options, FailoverWindow failovers) =>
+        failovers.Any && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
+
+    private static StoredOutcome? Find(IRowReader rows, IdempotencyOptions options)
     {
         if (rows.FindOutcomeRecord(options.Key) is not { } record)
         {
@@ -19,6 +27,6 @@ public static class StoredOutcomeLookup
 
         var stored = StoredOutcome.Read(record);
         var ageMs = (rows.Position.Time - stored.Time) / 1000;
-        return ageMs <= options.KeepForMs ? (stored.RequestHash, stored.Outcome) : null;
+        return ageMs <= options.KeepForMs ? stored : null;
     }
 }

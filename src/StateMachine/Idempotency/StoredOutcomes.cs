@@ -39,10 +39,8 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     public StoredOutcome? Find(IdempotencyOptions options, long now) =>
         Read(options) is { } stored && !IsExpired(stored.Time, options, now) ? stored : null;
 
-    /// <summary>
-    /// Stores the outcome of a request that <see cref="Find"/> did not find, replacing an expired one.
-    /// </summary>
-    public void Store(IdempotencyOptions options, long now, Outcome outcome)
+    /// <summary>Stores an outcome, replacing any other under its key.</summary>
+    public void Store(IdempotencyOptions options, long now, Outcome outcome, bool isShared = false)
     {
         // If Find has just missed this key, its bytes are known, and there is no expired record to remove.
         var key = _lastMiss.Key;
@@ -50,17 +48,29 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
         if (!wasJustMissed)
         {
             key = Encoding.UTF8.GetBytes(options.Key);
-            if (records.Find(key) is { } expired)
-            {
-                records.Forget(new OutcomeRecordInfo(StoredOutcome.Read(expired).Time, key, expired.Length));
-            }
+            Forget(key);
         }
 
         _lastMiss = (null, []);
 
-        records.Store(key, now, new StoredOutcome(now, options.RequestHash, outcome).ToRecord());
+        records.Store(key, now, new StoredOutcome(now, options.RequestHash, outcome, isShared).ToRecord());
         _lastOptions = options;
         _storedInEntry++;
+    }
+
+    /// <summary>Applies <see cref="SiteAttempt.MarkerDelta"/>, and removes a marker that has no attempt left.</summary>
+    /// <param name="marker">Its version is the count.</param>
+    public void Count(IdempotencyOptions options, long now, Outcome.Written marker)
+    {
+        var attempts = marker.Version + options.Attempt.MarkerDelta;
+        if (attempts > 0)
+        {
+            Store(options, now, marker with { Version = attempts });
+        }
+        else
+        {
+            Forget(Encoding.UTF8.GetBytes(options.Key));
+        }
     }
 
     /// <summary>
@@ -78,6 +88,14 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
         {
             records.Forget(oldest);
             evictionsLeft--;
+        }
+    }
+
+    private void Forget(byte[] key)
+    {
+        if (records.Find(key) is { } record)
+        {
+            records.Forget(new OutcomeRecordInfo(StoredOutcome.Read(record).Time, key, record.Length));
         }
     }
 

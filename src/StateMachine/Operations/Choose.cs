@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
@@ -91,6 +92,8 @@ public abstract partial record OperationResult
     {
         internal static Chosen Read(scoped ref SpanReader reader)
         {
+            // An outcome may come from another site.
+            reader.Require(RuntimeHelpers.TryEnsureSufficientExecutionStack(), "results are nested too deeply");
             var succeeded = reader.Flag("succeeded");
             var results = new OperationResult[reader.U16("result count")];
             for (var at = 0; at < results.Length; at++)

@@ -65,6 +65,11 @@ public enum SiteChangeKind : byte
     /// remove. Only a cluster's own leader issues this.
     /// </summary>
     Fold = 80,
+
+    /// <summary>
+    /// The record has the idempotency key and the outcome of the transaction, whose commit follows. It has no table.
+    /// </summary>
+    Receipt = 81,
 }
 
 /// <summary>

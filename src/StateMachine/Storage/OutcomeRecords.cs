@@ -90,7 +90,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     public void Forget(in OutcomeRecordInfo record)
     {
         var timeKey = TimeIndexKeyOf(record.Time, record.Key);
-        // Usually the oldest record is evicted. One from the middle goes when an expired key is used again.
+        // Usually the oldest record is evicted. One from the middle goes when its key is stored again.
         if (IsFirstOfReadAhead(record))
         {
             _readAhead.Dequeue();
@@ -163,7 +163,9 @@ internal sealed class OutcomeRecords : IOutcomeRecords
 
         // The read-ahead queue is stale if a record in its middle was removed, or if one was added before its end (with
         // the same time as the last one, but a lower key).
-        if (_removedFromMiddle || _added.Keys.Any(timeKey => timeKey.Span.SequenceCompareTo(_nextFrom) < 0))
+        var hasRemoved =
+            _removedFromMiddle && _readAhead.Any(one => _removed.Contains(TimeIndexKeyOf(one.Time, one.Key)));
+        if (hasRemoved || _added.Keys.Any(timeKey => timeKey.Span.SequenceCompareTo(_nextFrom) < 0))
         {
             ResetReadAhead();
         }

@@ -25,6 +25,9 @@ export const isNodeFailure = ({ status, problem }: Reply) =>
 export function isRetryable(call: Call, { status, problem }: Reply): boolean {
   if (!problem) return status === 429 || status >= 500
   if (isWrite(call) && NEVER_RETRIED.includes(problem.code)) return false
+
+  // A site has taken over by force, and can't know what became of an attempt at the lost one.
+  if (problem.outcome === 'unknown' && problem.field === 'Idempotency-Repeat') return false
   return problem.retryable || problem.outcome === 'unknown' || (!isWrite(call) && status === 500)
 }
 

@@ -61,6 +61,10 @@ for (const [name, script, code, outcome] of [
   ['a later release\'s code', [problem(409, 'later')], 'later', 'not-applied'],
   ['a later release\'s outcome', [problem(409, 'later', { outcome: 'partly' }), problem(403, 'forbidden')],
     'outcome-unknown', 'unknown'],
+  [
+    'a forced failover', [problem(504, 'commit-timeout', { outcome: 'unknown', field: 'Idempotency-Repeat' })],
+    'outcome-unknown', 'unknown',
+  ],
   ['a leaderless timeout', [problem(504, 'copies-timeout', { outcome: 'unknown' })], 'outcome-unknown', 'unknown'],
   ['an applied write and a 403', [applied, problem(403, 'forbidden')], 'durability-timeout', 'applied'],
 ]) {

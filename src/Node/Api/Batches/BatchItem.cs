@@ -34,6 +34,12 @@ internal sealed class BatchItem : Change
     /// </summary>
     public Hash128 Hash { get; }
 
+    /// <summary>Its JSON, which is valid until the request ends.</summary>
+    public JsonElement Source { get; set; }
+
+    /// <summary>The item as its client sent it, if a forwarding site has rewritten it; otherwise null.</summary>
+    public ClientRequest? Original { get; set; }
+
     /// <summary>The length of its text, in bytes.</summary>
     public int Length { get; private init; }
 

@@ -13,16 +13,25 @@ internal static class BatchWrite
 {
     public const int MaximumItems = 1024;
 
+    /// <summary>Only from another site: a text for each item, with <see cref="BatchItem.Original"/> or empty.</summary>
+    public const string OriginalsMember = "originals";
+
     private static readonly Decision _undecided = new(new Proposal.NotLeader(), Rejection: null);
     private static readonly TimeSpan _transferPollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
     /// <returns>The first error; null if all items are valid.</returns>
-    public static ValidationError? Read(JsonElement json, int maxValueLength, out BatchItem[] items)
+    public static ValidationError? Read(
+        JsonElement json,
+        int maxValueLength,
+        out BatchItem[] items,
+        bool isFromSite = false
+    )
     {
         items = [];
         var reader = new ObjectReader(json);
         var list = reader.Optional("items");
+        var originals = isFromSite ? reader.Optional(OriginalsMember) : null;
         reader.End();
         if (list is null)
         {
@@ -55,10 +64,44 @@ internal static class BatchWrite
             }
 
             items[at].Number = at;
+            items[at].Source = item;
             at++;
         }
 
-        return null;
+        return originals is null || TryReadOriginals(originals.Value, items)
+            ? null
+            : new ValidationError(OriginalsMember, "must have a hash and a key, or an empty string, for each item");
+    }
+
+    private static bool TryReadOriginals(JsonElement originals, BatchItem[] items)
+    {
+        const int Digits = 2 * Hash128.Length;
+        if (originals.ValueKind != JsonValueKind.Array || originals.GetArrayLength() != items.Length)
+        {
+            return false;
+        }
+
+        foreach (
+            var (original, item) in originals
+                .EnumerateArray()
+                .Zip(items)
+                .Where(static pair => pair.Second.Key is not null)
+        )
+        {
+            if (
+                original.ValueKind != JsonValueKind.String
+                || original.GetString() is not { Length: > Digits } text
+                || !text.Take(Digits).All(char.IsAsciiHexDigit)
+                || CallerOptions.CheckIdempotencyKey(text[Digits..]) is not null
+            )
+            {
+                return false;
+            }
+
+            item.Original = new(text[Digits..], Hash128.Read(Convert.FromHexString(text.AsSpan(0, Digits))));
+        }
+
+        return true;
     }
 
     /// <summary>
@@ -114,7 +157,7 @@ internal static class BatchWrite
 
     /// <summary>An item's idempotency key and fingerprint; null if it has no key.</summary>
     public static IdempotencyOptions? KeyOf(RequestContext request, BatchItem item) =>
-        item.Key is { } name ? Proposals.KeyOf(request, name, item.Hash) : null;
+        item.Key is { } name ? SiteAttempts.KeyOf(request, name, item.Hash, item.Original) : null;
 
     /// <summary>The highest revision among the outcomes; null when there is none.</summary>
     public static long? LatestRevision(Decision[] decisions)
@@ -182,7 +225,7 @@ internal static class BatchWrite
                 break;
             }
 
-            var forwarded = new ForwardedItems(open) { IsRemainder = isRemainder };
+            var forwarded = new ForwardedItems(open, isRemainder ? new BatchRemainder(items, decisions, open) : null);
             result = await forwarded.SendAsync(request, body, deadline, tries, isRejectedHere: leads);
             if (forwarded.Decisions is { } answered)
             {
@@ -192,7 +235,7 @@ internal static class BatchWrite
         }
 
         // Once an item is decided, no error may stand for the whole batch.
-        if (open.Length == items.Length)
+        if (open.Length == items.Length || result is Result.AlreadyResponded)
         {
             await request.RespondAsync(result!);
             return;

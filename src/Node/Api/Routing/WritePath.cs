@@ -85,7 +85,7 @@ internal static class WritePath
 
     /// <summary>The key under which the request's outcome is stored; null when it has none.</summary>
     private static IdempotencyOptions? KeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
-        request.Options.IdempotencyKey is { } key ? Proposals.KeyOf(request, key, request.HashOf(body)) : null;
+        request.Options.IdempotencyKey is { } key ? SiteAttempts.KeyOf(request, key, request.HashOf(body)) : null;
 
     /// <summary>
     /// Forwards only a write's encoded transaction to the leader, instead of the whole request. This node then builds

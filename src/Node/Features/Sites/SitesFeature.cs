@@ -24,6 +24,7 @@ internal sealed class SitesFeature : IFeature
         )
         {
             Transfers = node.Budgets.SiteTransfers,
+            OutcomeLimits = ((long)node.Options.IdempotencyKeep.TotalMilliseconds, node.Options.IdempotencyKeys),
             IsKeptAlive = node.Leases.IsKeptAlive,
             IsDiskLow = () => DiskSpaceChecks.IsLow(node),
         };

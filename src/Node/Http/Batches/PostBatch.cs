@@ -1,4 +1,6 @@
+using System.Globalization;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 
@@ -8,7 +10,7 @@ namespace RaftCluster.Node.Http.Batches;
 /// <c>POST /v1/batch</c>: many writes in one request, which are proposed together and in order, and succeed or fail
 /// individually. The overhead of a request is paid once for all of them.
 /// </summary>
-internal static class PostBatch
+internal static partial class PostBatch
 {
     public static async ValueTask RespondAsync(Call call)
     {
@@ -22,7 +24,10 @@ internal static class PostBatch
         using (request)
         {
             BatchItem[] items = [];
-            if (problem is null && BatchWrite.Read(request!.Json, call.Api.Options.MaxValue, out items) is { } fault)
+            if (
+                problem is null
+                && BatchWrite.Read(request!.Json, call.Api.Options.MaxValue, out items, call.IsFromSite) is { } fault
+            )
             {
                 problem = Rejections.OfInput(fault);
             }
@@ -89,6 +94,62 @@ internal static class PostBatch
             json.WriteEndArray();
         });
     }
+
+    /// <summary>Responds to a whole batch, given the leader's response to its remainder.</summary>
+    public static ValueTask WriteMergedResponseAsync(Call call, BatchRemainder remainder, int status, byte[] body)
+    {
+        using var response = JsonDocument.Parse(body, new JsonDocumentOptions { MaxDepth = int.MaxValue });
+        var (revision, items, decisions) = remainder.ToResult(call);
+        JsonElement[]? results = null;
+        if (status == StatusCodes.Status200OK)
+        {
+            results = [.. response.RootElement.GetProperty("items").EnumerateArray()];
+            revision = Math.Max(revision, response.RootElement.GetProperty("revision").GetInt64());
+        }
+        else
+        {
+            call.SetHeaders(StatusCodes.Status200OK, revision);
+        }
+
+        return call.EndJsonAsync(json =>
+        {
+            json.WriteNumber("revision", revision);
+            json.WriteStartArray("items");
+            foreach (var item in items)
+            {
+                var sentAt = Array.IndexOf(remainder.Open, item);
+                if (sentAt < 0)
+                {
+                    json.WriteStartObject();
+                    Write(json, call, item, decisions[item.Number]);
+                    json.WriteEndObject();
+                    continue;
+                }
+
+                // An error for the whole remainder holds for each of its items.
+                var text =
+                    results?[sentAt].GetRawText() ?? $$"""{"status":{{status}},"problem":{{response.RootElement}} }""";
+                var isError = results?[sentAt].TryGetProperty("problem", out _) != false;
+                json.WriteRawValue(isError ? WithClientPaths(text, remainder.Open) : text, skipInputValidation: true);
+            }
+
+            json.WriteEndArray();
+        });
+    }
+
+    /// <summary>The leader's errors name an item by its position in the remainder.</summary>
+    private static string WithClientPaths(string error, BatchItem[] sent) =>
+        ItemPosition()
+            .Replace(
+                error,
+                found =>
+                    sent.ElementAtOrDefault(int.Parse(found.ValueSpan, CultureInfo.InvariantCulture))
+                        ?.Number.ToString(CultureInfo.InvariantCulture)
+                    ?? found.Value
+            );
+
+    [GeneratedRegex("""(?<="(field|detail)":"items\[)[0-9]{1,4}(?=\])""")]
+    private static partial Regex ItemPosition();
 
     /// <summary>Writes one item's status, with its error, its position in the log, or its result.</summary>
     private static void Write(Utf8JsonWriter json, Call call, BatchItem item, Decision decision)

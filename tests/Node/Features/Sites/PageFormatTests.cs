@@ -11,6 +11,8 @@ namespace RaftCluster.Tests.Node.Features.Sites;
 public sealed class PageFormatTests
 {
     [Theory]
+    [InlineData(9, 6)]
+    [InlineData(8, 5)]
     [InlineData(6, 3)]
     [InlineData(5, 2)]
     [InlineData(4, 1)]

@@ -4,6 +4,7 @@ using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -19,17 +20,24 @@ namespace RaftCluster.Node.Features.Sites;
 /// </remarks>
 /// <param name="Marker">The key of the marker, which is stored as the outcome of an empty transaction.</param>
 /// <param name="OutcomeKeys">The keys under which this site stores the outcomes if it applies the write itself.</param>
-internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyList<string> OutcomeKeys)
+internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyList<IdempotencyOptions> OutcomeKeys)
 {
     /// <summary>
     /// The prefix of a marker's key. It can't collide with a client's key, which never has a control character.
     /// </summary>
     private const string MarkerPrefix = "\t";
 
+    /// <summary>A withdrawal has its own time, because an unreachable home may have used up the request's.</summary>
+    private static readonly TimeSpan _withdrawalWait = TimeSpan.FromSeconds(2);
+
+    /// <summary>Whether the marker counts this attempt.</summary>
+    private bool _isCounted;
+
     /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
     public static HomeIdempotencyKeys? Of(RequestContext request, ReadOnlySpan<byte> body) =>
-        request.Options.IdempotencyKey is { } key && Proposals.KeyOf(request, key, request.HashOf(body)) is { } options
-            ? new(Marker: options with { Key = MarkerPrefix + options.Key }, OutcomeKeys: [options.Key])
+        request.Options.IdempotencyKey is { } key
+        && SiteAttempts.KeyOf(request, key, request.HashOf(body)) is { } options
+            ? new(Marker: options with { Key = MarkerPrefix + options.Key, Attempt = default }, OutcomeKeys: [options])
             : null;
 
     /// <summary>The keys of a batch, which gets a single marker; null when no item has a key.</summary>
@@ -47,8 +55,9 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         {
             Key = $"{MarkerPrefix}{itemKeys[0].Key}{MarkerPrefix}{hash}",
             RequestHash = hash,
+            Attempt = default,
         };
-        return new(marker, itemKeys.ConvertAll(static itemKey => itemKey.Key));
+        return new(marker, itemKeys);
     }
 
     /// <summary>
@@ -68,18 +77,23 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     }
 
     /// <summary>
-    /// Whether this site decided the write itself, while it was the home. A stored "not the home" is no decision.
+    /// Whether this site decided the write itself, or has its receipt. A stored "not the home" is no decision.
     /// <c>HomeWrite</c> asks this first, then looks for the marker, and for a retry queries the former homes.
     /// </summary>
     public bool WasDecidedLocally(NodeServices node)
     {
         using var rows = node.Store.Read();
-
-        // The lookup takes a key with its options. The marker's options serve for every key of the request.
+        var failovers = FailoverWindow.Read(rows);
         return OutcomeKeys.Any(key =>
-            rows.FindStoredOutcome(Marker with { Key = key })
-                is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
-        );
+                rows.FindStoredOutcome(key) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
+            ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers));
+    }
+
+    /// <summary>Whether a failover may have moved the client here since an attempt at another site.</summary>
+    public bool MayHaveMoved(NodeServices node)
+    {
+        using var rows = node.Store.Read();
+        return FailoverWindow.Read(rows).Covers(OutcomeKeys[0].Attempt, rows.Position.Time);
     }
 
     /// <summary>Finds the marker of an earlier attempt, or stores one if the write will go to another site.</summary>
@@ -95,20 +109,27 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var outcome = FindMarker(request.Node);
 
         // Only a write that goes to another site needs a marker.
-        if (outcome is null && route.RemoteHome is not null)
+        var counts = Writable.At(request.Node.Consensus.StateVersion).Receipts;
+        if ((outcome is null || counts) && route.RemoteHome is not null)
         {
             // The transaction writes nothing. It fails if the definition, and so perhaps the home, has changed.
             var requirement = new TableRequirement(route.Table, route.DefinitionRevision);
             var marker = new Transaction(Requires: [requirement], If: [], Then: [], Else: []);
             outcome = await ProposeAsync(
                 request.Node,
-                EntryCodec.EncodeInEnvelope(key: Marker, fences: [], EntryCodec.EncodeTransaction(marker)),
+                EntryCodec.EncodeInEnvelope(
+                    counts ? Marker with { Attempt = new(MarkerDelta: 1) } : Marker,
+                    fences: [],
+                    EntryCodec.EncodeTransaction(marker)
+                ),
                 deadline
             );
             if (outcome is null)
             {
                 return (null, NoLeaderResponded());
             }
+
+            _isCounted = counts && outcome is Outcome.Transacted or Outcome.Replayed;
         }
 
         return outcome switch
@@ -124,6 +145,20 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             // The marker was stored just now, or none is needed.
             _ => (null, null),
         };
+    }
+
+    /// <summary>
+    /// Records that this attempt has had no effect. If that is true of all attempts, a retry need not ask this home,
+    /// which may be lost by then. After a failure the marker stays, which is safe.
+    /// </summary>
+    public async ValueTask WithdrawAsync(NodeServices node)
+    {
+        if (_isCounted)
+        {
+            _isCounted = false;
+            using var deadline = Deadline.Start(_withdrawalWait, node.Time);
+            _ = await ProposeAsync(node, KeyProbe.Encode(Marker with { Attempt = new(MarkerDelta: -1) }), deadline);
+        }
     }
 
     /// <summary>The other sites that have been the row's home since a revision, except for the current home.</summary>

@@ -133,7 +133,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
 
         if (_route.RemoteHome is { } site)
         {
-            await WriteAtHomeAsync(site, isRetry: markerRevision is not null, deadline);
+            await WriteAtHomeAsync(site, keys, isRetry: markerRevision is not null, deadline);
         }
         else
         {
@@ -228,7 +228,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
 
     /// <summary>Sends the write to its home, with the condition and the lease translated, and responds.</summary>
     /// <param name="isRetry">Whether an earlier attempt may have been sent.</param>
-    private async ValueTask WriteAtHomeAsync(SiteRow site, bool isRetry, Deadline deadline)
+    private async ValueTask WriteAtHomeAsync(SiteRow site, HomeIdempotencyKeys? keys, bool isRetry, Deadline deadline)
     {
         // A local lease can be translated only if an If-Match ties it to the row's current version.
         if (channel.Lease != 0 && request.Options.When.Kind != PreconditionKind.RevisionIn)
@@ -251,14 +251,19 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         {
             var rowBefore = FindRow(_route.Key);
             var reply = await channel.SendAsync(site, when, deadline, lease);
+            await WithdrawIfAsync(reply.IsDeclined, keys);
             await RespondFromReplyAsync(site, reply, rowBefore, deadline);
         }
-        else if (isRetry && rejection.Code == ProblemCode.PreconditionFailed)
+        else if (
+            rejection.Code == ProblemCode.PreconditionFailed
+            && (isRetry || keys?.MayHaveMoved(request.Node) == true)
+        )
         {
-            await ReplayOrRejectAsync(site, rejection, deadline);
+            await ReplayOrRejectAsync(site, keys, rejection, deadline);
         }
         else
         {
+            await WithdrawIfAsync(rejection.Retryable, keys);
             await request.RejectAsync(rejection);
         }
     }
@@ -268,10 +273,16 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// sent to the home all the same, with a condition that never holds. A home that has applied the first attempt
     /// replays that outcome. Any other reports the condition as unmet, and the rejection stands.
     /// </summary>
-    private async ValueTask ReplayOrRejectAsync(SiteRow site, Problem rejection, Deadline deadline)
+    private async ValueTask ReplayOrRejectAsync(
+        SiteRow site,
+        HomeIdempotencyKeys? keys,
+        Problem rejection,
+        Deadline deadline
+    )
     {
         var rowBefore = FindRow(_route.Key);
         var reply = await channel.SendAsync(site, _impossibleCondition, deadline);
+        await WithdrawIfAsync(reply.IsDeclined, keys);
         if (reply.Outcome == HomeOutcome.Unmet)
         {
             await request.RejectAsync(rejection);
@@ -281,6 +292,10 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             await RespondFromReplyAsync(site, reply, rowBefore, deadline);
         }
     }
+
+    /// <summary>This comes before the response, which lets the client retry.</summary>
+    private ValueTask WithdrawIfAsync(bool isDeclined, HomeIdempotencyKeys? keys) =>
+        isDeclined && keys is not null ? keys.WithdrawAsync(request.Node) : default;
 
     /// <summary>The local row; null if there is none, or the request is not for one known key.</summary>
     private Row? FindRow(byte[] key)

@@ -87,6 +87,9 @@ internal record HomeReply(HomeOutcome Outcome, string Why)
     /// <summary>The key that the site generated; null for none.</summary>
     public byte[]? GeneratedKey { get; init; }
 
+    /// <summary>Whether this attempt has certainly had no effect there, and a later one may succeed.</summary>
+    public bool IsDeclined { get; init; } = Outcome == HomeOutcome.Unsent;
+
     /// <summary>Whether the site knew the request from an earlier attempt.</summary>
     public bool IsReplayed { get; init; }
 }

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -27,6 +28,9 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         static table => table.Local,
         StringComparer.Ordinal
     );
+
+    /// <summary>Whether a change of the current transaction is buffered, and its receipt is not.</summary>
+    private bool _takesReceipt;
 
     /// <summary>The changes to apply, in chunks that are each applied atomically.</summary>
     public ChangeChunks Chunks { get; } = new(MaxBytes);
@@ -84,6 +88,10 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             {
                 EndTransaction(change);
             }
+            else if (change.Kind == SiteChangeKind.Receipt)
+            {
+                BufferReceipt(change.Record);
+            }
             else if (_followedTables.TryGetValue(change.Table, out var table))
             {
                 var expanded = deltas?.Expand(rows, change) ?? change;
@@ -101,6 +109,18 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         Chunks.Add(commit);
         Chunks.EndChunkIfFull();
         TransactionCount++;
+        _takesReceipt = false;
+    }
+
+    private void BufferReceipt(ReadOnlyMemory<byte> receipt)
+    {
+        if (_takesReceipt && PageFeatures.Of(self.Format).Receipts)
+        {
+            var (keepForMs, keepAtMost) = local.OutcomeLimits;
+            var record = IncomingChanges.Parse(receipt, bytes => Receipt.ForEntry(bytes.Span, keepForMs, keepAtMost));
+            Chunks.Add(new SiteChange(SiteChangeKind.Receipt, Table: "", record));
+            _takesReceipt = false;
+        }
     }
 
     /// <summary>Validates a change of a row, and buffers it unless this site is known to have it.</summary>
@@ -135,6 +155,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     {
         Chunks.Add(rows, MarkLostAsFromLog(change), record);
         _writtenTables[table.Name] = table;
+        _takesReceipt = true;
 
         // The lease of the row, if this change expires it although it was kept alive here; 0 for none.
         var lease = UsesFirstRules ? 0 : EarlyExpiries.FindLeaseExpiredEarly(local, rows, table, record);

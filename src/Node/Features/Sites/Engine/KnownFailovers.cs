@@ -28,6 +28,10 @@ internal sealed record KnownFailovers(
     [JsonIgnore]
     public long Revision { get; set; }
 
+    /// <summary>When a phase last changed here, for <see cref="FailoverWindow"/>; 0 if that is not known.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long ChangedAt { get; init; }
+
     public static KnownFailovers Read(IRowReader rows) =>
         rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision) is { } row
             ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.KnownFailovers)! with

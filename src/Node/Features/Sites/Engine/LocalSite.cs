@@ -54,6 +54,9 @@ internal sealed partial record LocalSite(
     /// <summary>The memory budget for the rows of tables that are being copied.</summary>
     public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;
 
+    /// <summary>This cluster's limits on stored outcomes, which apply to other sites' receipts too.</summary>
+    public (long KeepForMs, int KeepAtMost) OutcomeLimits { get; init; } = (long.MaxValue, int.MaxValue);
+
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SitePageBuilder.Now(Consensus.Clock);
 

@@ -74,6 +74,9 @@ internal readonly struct PageFeatures
     /// <summary>It can be a standby, and takes its own steps of a <see cref="SiteFailover"/>.</summary>
     public bool Failovers => _format >= PageFormats.Fifth;
 
+    /// <summary>It stores the outcomes of other sites' writes, and so recognizes retries after a failover.</summary>
+    public bool Receipts => _format >= PageFormats.Sixth;
+
     /// <summary>The features of a page format, or of the merge rules' version with that number. Null means 1.</summary>
     public static PageFeatures Of(int? format) => new(format ?? PageFormats.First);
 }

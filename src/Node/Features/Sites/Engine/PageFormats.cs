@@ -37,6 +37,9 @@ internal static class PageFormats
     /// <summary>Says that the site heeds the failovers in a head. A site accepts it from state version 8 on.</summary>
     public const byte Fifth = 5;
 
+    /// <summary>Adds the receipts of writes with idempotency keys. A site accepts it from state version 9 on.</summary>
+    public const byte Sixth = 6;
+
     /// <summary>The last format that came with new merge rules.</summary>
     public const byte OfNewestRules = Fourth;
 
@@ -53,7 +56,8 @@ internal static class PageFormats
     public static byte OfNode(int stateVersion) =>
         stateVersion switch
         {
-            >= EntryFormats.OfFailovers => Fifth,
+            >= EntryFormats.OfReceipts => Sixth,
+            EntryFormats.OfFailovers => Fifth,
             StateVersionOfFourth => Fourth,
             StateVersionOfThird => Third,
             StateVersionOfSecond => Second,

@@ -149,6 +149,7 @@ internal sealed partial class SitePageBuilder
                 // Commit marks the transaction's end. One that had nothing for the site is left out completely.
                 if (progress.IsResumed || _changes.WrittenCount > lengthBefore)
                 {
+                    AddReceipt(iterator, withResults: !progress.WritesOtherTables);
                     SiteChange.Commit.WriteTo(_changes);
                     _changeCount++;
                 }
@@ -179,6 +180,7 @@ internal sealed partial class SitePageBuilder
             || (iterator.Table.SequenceEqual("$sites"u8) && iterator.Key.SequenceEqual(SharedRows.FailoversKey));
         _hasSharedChange |= SiteRevisions.IsShared(iterator.Table, iterator.Key);
         progress.WritesRecords |= iterator.Table.SequenceEqual("$versions"u8);
+        progress.WritesOtherTables |= IsOtherTable(iterator.Table);
         progress.DropsLostVersion |= DropsLostVersion(iterator);
         AddIfSharedWrite(iterator);
     }
@@ -186,11 +188,13 @@ internal sealed partial class SitePageBuilder
     /// <summary>How far <see cref="AddTransaction"/> has got with a transaction.</summary>
     /// <param name="Position">Where the previous chunk ended; the default in the first chunk.</param>
     /// <param name="WritesRecords">Whether the first pass has met a change of a row's record.</param>
+    /// <param name="WritesOtherTables">Whether it has met a row that is not shared with the site.</param>
     /// <param name="DropsLostVersion">Whether the first pass has met a change that drops a lost version.</param>
     /// <param name="IsSecondPass">Whether it is being read again, to send those drops.</param>
     private record struct Progress(
         ChangePosition Position,
         bool WritesRecords,
+        bool WritesOtherTables,
         bool DropsLostVersion,
         bool IsSecondPass
     )

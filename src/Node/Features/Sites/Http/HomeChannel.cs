@@ -39,6 +39,9 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             _ => $"/v1/tables/{row.Table}/rows/{PercentEncoding.EncodeSegment(row.Key)}",
         };
 
+    /// <summary>A JSON field to add to a batch for a site that stores receipts; null for none.</summary>
+    public byte[]? Originals { get; init; }
+
     /// <summary>The local lease that a request for a single row names; 0 for none.</summary>
     public long Lease => row is null ? 0 : EarlyRejection.LeaseNamed(call);
 
@@ -163,9 +166,13 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         var why = "it does not respond in time";
         var client = call.Api.Get<SiteService>().Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);
+        var sent =
+            Originals is not null && PageFeatures.Of(site.Format).Receipts
+                ? [.. body.AsSpan(0, Array.LastIndexOf(body, (byte)'}')), (byte)',', .. Originals, (byte)'}']
+                : body;
         foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsExpired))
         {
-            using var content = new ForwardedBody(body);
+            using var content = new ForwardedBody(sent);
             using var request = new HttpRequestMessage(new HttpMethod(method), SiteClient.At(url, target))
             {
                 Content = isWrite ? content : null,
@@ -288,6 +295,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         if (key is not null)
         {
             headers.Add((HeaderNames.IdempotencyKey, key));
+        }
+
+        if (call.Repeat is { } repeat && Ascii.IsValid(repeat))
+        {
+            headers.Add((HeaderNames.IdempotencyRepeat, repeat));
         }
 
         // Name this site as the sender, if the home's release knows that header: "SITE [HASH] [POSITION]".

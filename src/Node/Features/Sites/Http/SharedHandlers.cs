@@ -17,7 +17,10 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal sealed class SharedHandlers : ISharedHandlers
 {
-    public Task? TryServeAtHome(Call call, Handler serveLocally)
+    public Task? TryServeAtHome(Call call, Handler serveLocally) =>
+        TryRouteRow(call, serveLocally) ?? (IsKeyedRetry(call) ? TryDelayRow(call, serveLocally) : null);
+
+    private static Task? TryRouteRow(Call call, Handler serveLocally)
     {
         if (!HomeRouter.MayRouteToHome(call) || !TryReadRow(call, out var table, out var key))
         {
@@ -50,12 +53,14 @@ internal sealed class SharedHandlers : ISharedHandlers
     public Task? TryTransactAtHome(Call call, TransactionInput input, byte[] body) =>
         HomeRouter.MayRouteToHome(call) && HomeRouter.HomeOf(call, [input]) is { } route
             ? SendTransactionAsync(call, route, input, body).AsTask()
-            : null;
+        : IsKeyedRetry(call) ? TryDelayTransaction(call, input, body)
+        : null;
 
     public Task? TryBatchAtHome(Call call, BatchItem[] items, byte[] body) =>
         HomeRouter.MayRouteToHome(call) && HomeRouter.HomeOf(call, items.Select(static item => item.Input)) is { } route
             ? SendBatchAsync(call, route, items, body).AsTask()
-            : null;
+        : SiteAttempts.IsRetry(call) ? TryDelayBatch(call, items, body)
+        : null;
 
     public ValueTask ServeVersionsAsync(Call call, Table table) => SharedRow.RespondAsync(call, table);
 
@@ -65,6 +70,28 @@ internal sealed class SharedHandlers : ISharedHandlers
     public Caller? CallerForTransactions(Call call, Caller site) => SiteRights.ForTransactions(call, site);
 
     public ValueTask<Check> CheckLinksAsync(Call call, bool asksLeader) => SiteReadiness.CheckAsync(call, asksLeader);
+
+    private static bool IsKeyedRetry(Call call) =>
+        call.IsWrite && call.Options.IsRetryable && SiteAttempts.IsRetry(call);
+
+    // These three are apart from their callers, so that first attempts allocate no closure.
+    private static Task? TryDelayRow(Call call, Handler serveLocally) =>
+        TablePath.Read(call, out var table) is null
+            ? MovedRetry.TryServe(call, [table], () => serveLocally(call))
+            : null;
+
+    private static Task? TryDelayTransaction(Call call, TransactionInput input, byte[] body) =>
+        MovedRetry.TryServe(call, TablesOf(input), () => WritePath.RunAsync(call, new TransactionWrite(input), body));
+
+    private static Task? TryDelayBatch(Call call, BatchItem[] items, byte[] body) =>
+        MovedRetry.TryServe(
+            call,
+            items.SelectMany(static item => TablesOf(item.Input)),
+            () => BatchWrite.RunAsync(call, items, body)
+        );
+
+    private static IEnumerable<string> TablesOf(TransactionInput input) =>
+        input.Tables().Select(static named => named.Table);
 
     /// <summary>
     /// Reads which row a request is for. The key is empty for a POST, which generates one. It returns false if the
@@ -115,7 +142,13 @@ internal sealed class SharedHandlers : ISharedHandlers
         var keys = HomeIdempotencyKeys.Of(call, items, body);
         var sent =
             keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;
-        var channel = new HomeChannel(call, row: null, sent, () => BatchWrite.RunAsync(call, items, body));
+        var channel = new HomeChannel(call, row: null, sent, () => BatchWrite.RunAsync(call, items, body))
+        {
+            Originals =
+                keys is not null && call.Caller is { IsLimited: true } or { OutcomeOwner: not null }
+                    ? OriginalsOf(call, items)
+                    : null,
+        };
         return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(keys);
     }
 
@@ -196,6 +229,15 @@ internal sealed class SharedHandlers : ISharedHandlers
         }
 
         return Encoding.UTF8.GetBytes(json.ToJsonString());
+    }
+
+    /// <summary>The keys and hashes that the items have here, which they also have in a retry at any site.</summary>
+    private static byte[] OriginalsOf(Call call, BatchItem[] items)
+    {
+        var texts = items.Select(item =>
+            (JsonNode)(BatchWrite.KeyOf(call, item) is { } key ? $"{key.RequestHash}{key.Key}" : "")
+        );
+        return Encoding.UTF8.GetBytes($"\"{BatchWrite.OriginalsMember}\":{new JsonArray([.. texts]).ToJsonString()}");
     }
 
     /// <summary>The home does not know the caller, so its limit on stored bytes is checked by the rows here.</summary>

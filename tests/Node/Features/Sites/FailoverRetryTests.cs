@@ -1,0 +1,244 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Client;
+using RaftCluster.Node.Features.Sites;
+using RaftCluster.Node.Platform.Security;
+using RaftCluster.StateMachine.Sites;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>A retry that a failover takes to another site is applied once, or reported as unknown.</summary>
+public sealed class FailoverRetryTests : IDisposable
+{
+    private const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""";
+    private const string Newest = """{"sites":["eu","us"]}""";
+    private const string Add = """{"op":"add","table":"t","key":"k","column":"n"}""";
+    private const string Counter = $"{Table}/rows/k";
+    private const string Patiently = "Raft-Wait: 60s";
+    private const string Retry = "Idempotency-Repeat: true; age=3600000";
+    private const string Secret = "an-administrators-token-of-the-file";
+    private const string Admin = $"Authorization: Bearer {Secret}";
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("raft-retries-").FullName;
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [Fact]
+    public async Task Direct_and_forwarded_writes_are_replayed_at_both_sites()
+    {
+        await using var eu = await StartWithTokensAsync("eu");
+        await using var us = await StartWithTokensAsync("us");
+        var callers = new Dictionary<TestNode, string>();
+        foreach (var (site, other) in new[] { (eu, us), (us, eu) })
+        {
+            var name = OwnOf(other).Name;
+            var token = await CreateTokenAsync(site, name, """{"role":"site"}""");
+            await File.WriteAllTextAsync(
+                Path.Combine(_directory, name),
+                $"{OwnOf(site).Name} {token}",
+                TestContext.Current.CancellationToken
+            );
+            callers[site] =
+                "Authorization: Bearer " + await CreateTokenAsync(site, "shop", """{"role":"write","on":["t/k"]}""");
+        }
+
+        await eu.WriteAsync("PUT", Table, Homes, Admin);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us), Admin);
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu), Admin);
+        await UntilAsync(async () =>
+            (await us.SendAsync("PUT", Counter, """{"n":0}""", Admin, Patiently)).Status < 300
+        );
+        await WriteAsync(eu, "a");
+        await WriteAsync(us, "b");
+        await SwitchAsync("failover", us, eu, Admin);
+        await WriteAsync(eu, "c", "a", "b");
+        await WriteAsync(us, "d", "a", "b", "c");
+        await WriteAsync(eu, "d");
+        await SwitchAsync("failback", us, eu, Admin);
+        await WriteAsync(eu, "a", "b", "c", "d");
+        await WriteAsync(us, "a", "b", "c", "d");
+
+        Assert.Equal("""{"n":8}""", (await eu.GetAsync(Counter, Admin)).Text);
+        Assert.Null((await AddAsync(eu, "d", Admin))["Raft-Replayed"]);
+
+        async Task WriteAsync(TestNode site, params string[] keys)
+        {
+            foreach (var key in keys)
+            {
+                Assert.Equal(200, (await AddAsync(site, key, callers[site])).Status);
+                var batch = $$"""{"items":[{ "idempotencyKey":"item-{{key}}", "then":[{{Add}}] }]}""";
+                var answer = await site.SendAsync("POST", "/v1/batch", batch, callers[site], Patiently);
+                Assert.Equal(200, answer.Json.GetProperty("items")[0].GetProperty("status").GetInt32());
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Keys_are_independent_until_a_failover()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Newest, eu, us);
+        await AddAsync(eu, "a");
+        await us.SeesAsync("k", """{"n":1}""");
+        await AddAsync(us, "a", Retry);
+        await eu.SeesAsync("k", """{"n":2}""");
+        const string Reading = $$"""{"then":[{{Add}},{"op":"get","key":"private"}]}""";
+        await eu.WriteAsync("POST", "/v1/txn", Reading, "Idempotency-Key: b");
+        string[] create = ["If-None-Match: *", "Idempotency-Key: c", Patiently];
+        await eu.SendAsync("PUT", $"{Table}/rows/new?ttl=1h", "{}", create);
+
+        await SwitchAsync("failover", us, eu);
+
+        Assert.Equal(
+            "applied",
+            (await us.SendAsync("POST", "/v1/txn", Reading, "Idempotency-Key: b", Patiently)).Outcome
+        );
+        var created = await us.SendAsync("PUT", $"{Table}/rows/new?ttl=1h", "{}", create);
+        Assert.Equal((201, (await us.GetAsync($"{Table}/rows/new"))["ETag"]), (created.Status, created["ETag"]));
+        await AddAsync(us, "c");
+        Assert.Equal("""{"n":4}""", (await us.GetAsync(Counter)).Text);
+    }
+
+    [Fact]
+    public async Task Retry_waits_for_rows_that_are_on_their_way_after_a_failback()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Newest, eu, us);
+        await SwitchAsync("failover", us, eu);
+        await SwitchAsync("failback", us, eu);
+
+        for (var key = 0; key < 20; key++)
+        {
+            await AddAsync(us, $"{key}");
+            Assert.Equal("true", (await AddAsync(eu, $"{key}", Retry))["Raft-Replayed"]);
+        }
+
+        Assert.Equal("""{"n":20}""", (await eu.GetAsync(Counter)).Text);
+    }
+
+    [Fact, Long]
+    public async Task Retry_is_unknown_until_a_site_returns_from_a_forced_failover()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await AddAsync(eu, "arrived");
+        await us.SeesAsync("k", """{"n":1}""");
+        await PartAsync(eu, us);
+        await AddAsync(eu, "behind");
+
+        await SwitchAsync("failover?force=true", us, us);
+
+        Assert.Equal("true", (await AddAsync(us, "arrived", Retry))["Raft-Replayed"]);
+        Assert.Equal("unknown", (await AddAsync(us, "behind", Retry)).Outcome);
+        await us.WriteAsync("PUT", "/v1/kv/unshared", "", "Idempotency-Key: kv", Retry);
+        using var client = new RaftClusterClient(us.Self.Url);
+        var repeat = new WriteOptions { RepeatsAfter = TimeSpan.FromHours(1), Patience = TimeSpan.FromHours(1) };
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            client.Table("t").DeleteAsync("k", repeat, TestContext.Current.CancellationToken)
+        );
+        await LinkAsync(eu, us);
+        await us.SeesAsync("k", """{"n":2}""");
+        Assert.Equal("true", (await AddAsync(us, "behind", Retry))["Raft-Replayed"]);
+    }
+
+    [Fact, Long]
+    public async Task Only_writes_that_the_lost_home_never_got_are_applied_after_it()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await AddAsync(us, "applied");
+        Assert.Equal(404, (await DeleteAsync()).Status);
+        await PartAsync(eu, us);
+        Assert.Equal("not-applied", (await AddAsync(us, "rejected")).Outcome);
+        Assert.Equal("not-applied", (await AddAsync(us, "rejected")).Outcome);
+        Assert.Equal(503, (await DeleteAsync()).Status);
+
+        // The handshake fails, so nothing is sent.
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu).Replace("http:", "https:", StringComparison.Ordinal));
+        Assert.Equal("not-applied", (await AddAsync(us, "rejected")).Outcome);
+        await SwitchAsync("failover?force=true", us, us);
+
+        Assert.Equal((200, 200), ((await AddAsync(us, "rejected")).Status, (await AddAsync(us, "applied")).Status));
+        Assert.Equal("""{"n":2}""", (await us.GetAsync(Counter)).Text);
+        Assert.Equal("unknown", (await DeleteAsync()).Outcome);
+
+        Task<Answer> DeleteAsync() =>
+            us.SendAsync("DELETE", $"{Table}/rows/none", null, "Idempotency-Key: sent", Patiently);
+    }
+
+    [Fact]
+    public async Task Receipts_stay_within_the_limit_and_out_of_older_pages()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", options => options with { IdempotencyKeys = 2 });
+        await ShareAsync(Newest, eu, us);
+        for (var key = 0; key < 5; key++)
+        {
+            await AddAsync(eu, $"{key}");
+        }
+
+        await us.SeesAsync("k", """{"n":5}""");
+        using var received = us.Store.Read();
+        Assert.Equal(
+            (2, 0, 5),
+            (received.OutcomesStoredSince(0).Count(), Sent(PageFormats.Fifth), Sent(PageFormats.Sixth))
+        );
+
+        int Sent(byte format)
+        {
+            using var rows = eu.Store.Read();
+            var builder = new SitePageBuilder(rows, new(), OwnOf(eu), SiteRow.Read(rows, "us")!, OwnOf(us).Id, eu.Time)
+            {
+                Format = format,
+            };
+            return SiteChange
+                .ReadAll(builder.ReadLog(1).Changes)
+                .Count(static change => change.Kind == SiteChangeKind.Receipt);
+        }
+    }
+
+    private static Task<Answer> AddAsync(TestNode site, string key, params string[] headers) =>
+        site.SendAsync(
+            "POST",
+            "/v1/txn",
+            $$"""{"then":[{{Add}}]}""",
+            [$"Idempotency-Key: {key}", Patiently, .. headers]
+        );
+
+    private static async Task SwitchAsync(string command, TestNode us, TestNode other, params string[] headers)
+    {
+        // A planned failover is rejected until the link works.
+        await UntilAsync(async () =>
+            (await us.SendAsync("POST", $"/v1/sites/eu/{command}", null, headers)).Status < 300
+        );
+        await TestNode.WhenRowsAsync($"the {command} has ended", [us, other], () => HasEnded(us) && HasEnded(other));
+
+        bool HasEnded(TestNode site)
+        {
+            using var rows = site.Store.Read();
+            return KnownFailovers.Read(rows).Of("eu")?.Phase
+                == (command == "failback" ? null : RaftCluster.Node.Features.Sites.FailoverPhase.Standby);
+        }
+    }
+
+    private static async Task<string> CreateTokenAsync(TestNode site, string name, string terms) =>
+        (await site.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin, Patiently))
+            .Json.GetProperty("token")
+            .GetString()!;
+
+    private Task<TestNode> StartWithTokensAsync(string site)
+    {
+        var file = Path.Combine(_directory, site);
+        File.WriteAllText($"{file}.admin", Secret);
+        var security = new NodeSecurity(
+            null,
+            AdminTokens.Open($"{file}.admin", TimeProvider.System, NullLogger.Instance)
+        );
+        return StartAsync(site, options => options with { Security = security, SiteTokens = file });
+    }
+}
