@@ -333,6 +333,36 @@ internal sealed partial class Elector(
         foreach (var voter in poll.Others)
         {
             BackgroundTasks.Forget("vote request", OnFailure.EndNode, PollVoterAsync(poll, voter));
+            if (poll.Kind == PollKind.Vote)
+            {
+                BackgroundTasks.Forget("vote request", OnFailure.EndNode, ProbeVoterAsync(poll, voter));
+            }
+        }
+    }
+
+    // Every release responds to a read index query without its disk, and on another connection than that of the votes.
+    private async Task ProbeVoterAsync(Poll poll, string voter)
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            try
+            {
+                await Task.Delay(rules.ProbeInterval, time, _stopping.Token);
+                if (!Locked(() => rules.IsOpen(poll)) || peers.Find(voter)?.Link is not { } link)
+                {
+                    return;
+                }
+
+                _ = await link.ConfirmAsync(_stopping.Token);
+                lock (_gate)
+                {
+                    rules.RecordAlive(poll, voter, contact.Now);
+                }
+            }
+            catch (Exception lost) when (lost is PeerUnavailableException or OperationCanceledException)
+            {
+                // The poll ends by itself if the voter stays silent.
+            }
         }
     }
 

@@ -62,8 +62,12 @@ internal sealed partial class ElectionRules
         }
 
         // Slow disks make an election outlast the slots, and a second candidate would split or void its votes. A
-        // majority that is not busy with it can still elect another, so a hung disk holds up nobody.
-        if (view.IsSavingVote || IsCleared(view, now) || _poll is { Kind: PollKind.Vote or PollKind.Confirmation })
+        // majority that is not busy with it can still elect another, and a candidate whose votes are late
+        // admits a longer log, which can never vote for it. So a hung disk holds up nobody.
+        var isLonger = (request.LastTerm, request.LastIndex) != (view.LastTerm, view.LastIndex);
+        var isElecting =
+            _poll is { Kind: PollKind.Vote or PollKind.Confirmation } && !(isLonger && now > _poll.Deadline + timeout);
+        if (view.IsSavingVote || IsCleared(view, now) || isElecting)
         {
             return VoteVerdict.Refuse;
         }

@@ -9,6 +9,9 @@ internal sealed partial class ElectionRules
     /// <summary>How many election timeouts a candidate waits at most for voters with slow disks.</summary>
     public const int TimeoutsForVotes = 16;
 
+    /// <summary>The pause before each probe, by which a candidate tells a slow voter from a frozen one.</summary>
+    public TimeSpan ProbeInterval => timeout / 4;
+
     /// <summary>
     /// Called after the library has raised the term and voted for this node. The caller sends the returned poll to the
     /// voters.
@@ -26,8 +29,16 @@ internal sealed partial class ElectionRules
             Deadline = now + (clearance?.PreVote is null ? PollDuration : _slot * 2),
             ExtendedDeadline = now + (timeout * TimeoutsForVotes),
         };
+        foreach (var voter in _poll.Others)
+        {
+            RecordAlive(_poll, voter, now);
+        }
+
         return _poll;
     }
+
+    /// <summary>Records a voter's response to a probe, which needs no disk.</summary>
+    public void RecordAlive(Poll poll, string voter, TimeSpan now) => poll.Expect(voter, until: now + PollDuration);
 
     /// <summary>Whether a poll is still undecided.</summary>
     public bool IsOpen(Poll poll) => _poll == poll;

@@ -37,6 +37,9 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
 {
     private readonly SortedDictionary<string, Ballot> _ballots = new(StringComparer.Ordinal);
 
+    // For each voter that has shown that it is alive: until when its vote is expected.
+    private readonly Dictionary<string, TimeSpan> _expectedUntil = [];
+
     public PollKind Kind => kind;
 
     public VoteRequest Request => request;
@@ -65,20 +68,26 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// <summary>The poll is lost if it is still open then.</summary>
     public TimeSpan Deadline { get; init; }
 
-    /// <summary>Replaces the deadline while the candidate can expect to win; null if no vote is saved.</summary>
+    /// <summary>The latest end, while the candidate can expect to win; null if no vote is saved.</summary>
     public TimeSpan? ExtendedDeadline { get; init; }
 
     /// <summary>The pre-vote that led to this election; null for none, as in a hand-over.</summary>
     public Poll? PreVote { get; init; }
 
     /// <summary>The deadline that applies, given the responses so far.</summary>
-    public TimeSpan EndsAt => ExtendedDeadline is { } extended && ExpectsToWin ? extended : Deadline;
+    public TimeSpan EndsAt =>
+        ExtendedDeadline is { } extended
+            ? TimeSpan.FromTicks(Math.Clamp(ExpectsToWinUntil.Ticks, Deadline.Ticks, extended.Ticks))
+            : Deadline;
 
     // A missing vote is expected only from a voter that responded to the pre-vote, and so not from a frozen leader.
-    private bool ExpectsToWin =>
-        PreVote is null
-            ? _ballots.Values.All(ballot => ballot == Ballot.Yes)
-            : Votes.Length + others.Except(_ballots.Keys).Count(PreVote.HasReached) >= majority;
+    private TimeSpan ExpectsToWinUntil =>
+        others
+            .Except(_ballots.Keys)
+            .Where(voter => PreVote?.HasReached(voter) ?? _ballots.Values.All(ballot => ballot == Ballot.Yes))
+            .Select(voter => _expectedUntil.GetValueOrDefault(voter))
+            .OrderDescending()
+            .ElementAtOrDefault(majority - Votes.Length - 1);
 
     /// <summary>Those who agree, the candidate among them.</summary>
     public string[] Votes => [self, .. _ballots.Where(one => one.Value == Ballot.Yes).Select(one => one.Key)];
@@ -89,6 +98,8 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     public bool HasRejection => _ballots.ContainsValue(Ballot.No);
 
     public void Add(string voter, Ballot ballot) => _ballots[voter] = ballot;
+
+    public void Expect(string voter, TimeSpan until) => _expectedUntil[voter] = until;
 
     /// <summary>Whether it is won; null while it is open.</summary>
     public bool? IsWon(TimeSpan now)

@@ -163,8 +163,24 @@ public sealed class ElectionRulesTests
         var election = rules.BeginElection(6, candidate, _timeout);
 
         rules.Record(election, "n3", isSplit ? Ballot.No : Ballot.Unreachable, took: _timeout);
+        rules.RecordAlive(election, "n3", _timeout * (isSplit ? 1 : 9));
 
         Assert.Equal(isSplit, rules.Next(candidate, _timeout * (isSplit ? 1.5 : 10)) is Step.Count);
+    }
+
+    [Theory]
+    [InlineData(1, 1, false)]
+    [InlineData(0, 3, false)]
+    [InlineData(1, 3, true)]
+    public void Candidate_with_late_votes_lets_a_longer_log_campaign(int longerBy, int timeouts, bool agrees)
+    {
+        var (rules, candidate) = (Rules(), _follower with { Term = 6 });
+        Assert.IsType<Step.SendPoll>(rules.Next(_follower, _timeout)).Poll.Add("n3", Ballot.Yes);
+        Assert.IsType<Step.Campaign>(rules.Next(_follower, _timeout));
+        rules.BeginElection(6, candidate, _timeout);
+        var request = new VoteRequest(VoteKind.PreVote, 6, candidate.LastIndex + longerBy, candidate.LastTerm);
+
+        Assert.Equal(agrees, rules.Respond("n1", request, candidate, _timeout * timeouts) == VoteVerdict.Agree);
     }
 
     [Fact]

@@ -69,6 +69,37 @@ internal sealed partial class ModelCluster
         return cluster.Now - since - (Timeout * 1.3);
     }
 
+    /// <summary>
+    /// Freezes the voter that a candidate needs, as the old leader returns with a longer log. Returns the time until a
+    /// leader commits.
+    /// </summary>
+    public static async Task<TimeSpan> FreezeVoterAsync(int seed)
+    {
+        var cluster = new ModelCluster(3, FailoverMode.Automatic, new Random(seed));
+        cluster.Network.IsRough = false;
+        await cluster.RequireCommitAsync(cluster._nodes);
+        await cluster.PassAsync(6 + cluster.Random.NextDouble());
+        var leader = cluster._nodes.Single(node => node.Leads);
+        ModelNode[] rest = [.. cluster._nodes.Except([leader])];
+        foreach (var node in rest)
+        {
+            node.Disk.Slow(Timeout / 20);
+            cluster.Network.Cut(leader.Number, node.Number);
+        }
+
+        var term = leader.Term;
+        while (rest.All(node => node.Term == term))
+        {
+            await cluster.PassAsync(0.01);
+        }
+
+        var (voter, since) = (rest.Single(node => node.Term == term), cluster.Now);
+        voter.IsFrozen = true;
+        cluster.Network.Heal([0, 1, 2]);
+        await cluster.RequireCommitAsync([.. cluster._nodes.Except([voter])]);
+        return cluster.Now - since;
+    }
+
     /// <summary>Equal times, any times, times of any magnitude, or the extremes.</summary>
     private static TimeSpan[] DrawSyncTimes(int nodes, Random random)
     {

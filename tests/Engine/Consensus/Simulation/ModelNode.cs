@@ -245,10 +245,35 @@ internal sealed class ModelNode : ISimulatedNode
                         false
                     );
                     History.Note($"{_cluster.Names[Number]} stands in term {_term}");
-                    Ask(_rules.BeginElection(_term, View, Now));
+                    var poll = _rules.BeginElection(_term, View, Now);
+                    Ask(poll);
+                    Array.ForEach(poll.Others, voter => Probe(poll, voter));
                 }
             }
         );
+    }
+
+    private void Probe(Poll poll, string voter)
+    {
+        _cluster.After(_rules.ProbeInterval, this, Send);
+
+        void Send()
+        {
+            if (_rules.IsOpen(poll))
+            {
+                _cluster.Ask<string>(this, History.NumberOf(voter), (_, respond) => respond(""), OnReply);
+            }
+        }
+
+        void OnReply(string? reply)
+        {
+            if (reply is not null)
+            {
+                _rules.RecordAlive(poll, voter, Now);
+            }
+
+            Probe(poll, voter);
+        }
     }
 
     private void Ask(Poll poll) => Array.ForEach(poll.Others, voter => Ask(poll, voter));

@@ -55,6 +55,15 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public async Task Candidate_stops_waiting_for_a_voter_that_freezes()
+    {
+        foreach (var seed in Seeds(20))
+        {
+            Assert.InRange(await ModelCluster.FreezeVoterAsync(seed), default, ModelCluster.Timeout * 6);
+        }
+    }
+
+    [Fact]
     public async Task Seed_replays_the_election_rules_exactly()
     {
         foreach (var seed in Enumerable.Range(1, 20))
