@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Consensus;
@@ -48,6 +49,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
     // The last sample of each other voter's wall clock, by the node's name.
     private readonly Dictionary<string, Sample> _peerSamples = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, TimeSpan> _leads = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
 
     // Cluster time is the monotonic time plus this offset. The fields below only serve to choose it and report changes.
@@ -139,6 +141,22 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         }
 
         return new DateTimeOffset(now + offset, TimeSpan.Zero);
+    }
+
+    /// <inheritdoc cref="IClusterStatus.ClockLeadOf"/>
+    internal TimeSpan? LeadOf(string node) => _leads.TryGetValue(node, out var lead) ? lead : null;
+
+    /// <summary>Records the cluster time in a response. A delay on the way can only make the lead smaller.</summary>
+    internal void ObserveLead(string node, DateTimeOffset? confirmed)
+    {
+        if (confirmed is { } time)
+        {
+            _leads[node] = TimeSpan.FromTicks(Math.Max(0, (time - GetUtcNow()).Ticks));
+        }
+        else
+        {
+            _ = _leads.TryRemove(node, out _);
+        }
     }
 
     /// <summary>Records a sample of another node's clock.</summary>

@@ -71,6 +71,11 @@ public interface IClusterStatus
     TimeProvider Clock => TimeProvider.System;
 
     /// <summary>
+    /// How far another node's <see cref="Clock"/> was certainly ahead at its last report; null if it reported none.
+    /// </summary>
+    TimeSpan? ClockLeadOf(string node) => null;
+
+    /// <summary>
     /// Waits until some node, this one or another, is known to lead and to have committed in its own term as far as
     /// this node can tell.
     /// </summary>

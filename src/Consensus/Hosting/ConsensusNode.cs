@@ -183,6 +183,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         ProposalOrigin? origin = null
     ) => _parts.Forwarder.ProposeAsync(leader, new(transactions, wait, authorizedAt, origin), cancellation);
 
+    public TimeSpan? ClockLeadOf(string node) => Clock.LeadOf(node);
+
     public IAttemptWatch? WatchAttempt(long term, TimeSpan? timeLeft, int firstPart, int parts) =>
         _parts.Attempts.Begin(term, timeLeft, firstPart, parts);
 

@@ -40,6 +40,7 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
 
         // How far the peer's clock is ahead of cluster time. Warn only when it starts being too far off.
         var ahead = clock.Observe(peer, wall, requestedAt, TimeOf(confirmed));
+        clock.ObserveLead(peer, TimeOf(confirmed));
         if (ahead.Duration() <= limit)
         {
             _skewedPeers.TryRemove(peer, out _);

@@ -78,6 +78,13 @@ internal abstract partial class RequestContext
         set => HopsFor(value)?.OutgoingOrigin = value;
     }
 
+    /// <summary>The batch whose open items are being forwarded; null if the leader gets the whole request.</summary>
+    public BatchRemainder? Remainder
+    {
+        get => _hops?.Remainder;
+        set => HopsFor(value)?.Remainder = value;
+    }
+
     /// <summary>How many forwarded attempts in a row that leader has done nothing with.</summary>
     public int DeclinesBy(Member leader) => _hops is { } hops && hops.DeclinedBy == leader.Id ? hops.Declines : 0;
 
@@ -143,6 +150,7 @@ internal abstract partial class RequestContext
         public Relay Relay { get; set; }
         public ProposalOrigin? Origin { get; set; }
         public ProposalOrigin? OutgoingOrigin { get; set; }
+        public BatchRemainder? Remainder { get; set; }
         public string? DeclinedBy { get; set; }
         public int Declines { get; set; }
     }

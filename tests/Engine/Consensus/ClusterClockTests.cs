@@ -1,5 +1,7 @@
 using System.Globalization;
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -44,6 +46,22 @@ public sealed class ClusterClockTests
         // but by its staying so.
         _own.Pass(ClusterClock.JumpHoldTime);
         Assert.Equal(_own.GetUtcNow(), clock.GetUtcNow());
+    }
+
+    [Theory]
+    [InlineData(3, 3)]
+    [InlineData(-3, 0)]
+    public void Peer_leads_only_by_the_cluster_time_that_it_reports(int ahead, int lead)
+    {
+        var clock = Heard("n2", "n3");
+        var peers = new PeerClocks(clock, Limit, NullLogger.Instance);
+        var wall = Noon.ToUnixTimeMilliseconds();
+
+        peers.Observe("n2", wall, peers.Timestamp, confirmed: wall + (ahead * 1000));
+        Assert.Equal(TimeSpan.FromSeconds(lead), clock.LeadOf("n2"));
+
+        peers.Observe("n2", wall, peers.Timestamp);
+        Assert.Null(clock.LeadOf("n2"));
     }
 
     [Fact]

@@ -3,12 +3,11 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// One attempt to forward the items of a batch. If a failed leader has committed only the first items, the request
-/// itself can't be sent again. This node then prepares the remainder from its own rows, whatever its kind.
+/// One attempt to forward the items of a batch. If a failed leader has committed only the first items, the
+/// <paramref name="remainder"/> is forwarded as a batch of its own.
 /// </summary>
-internal sealed class ForwardedItems(BatchItem[] items) : ForwardedProposal
+internal sealed class ForwardedItems(BatchItem[] items, BatchRemainder? remainder) : ForwardedProposal
 {
-    private Plan[]? _remainder;
     private Proposal[]? _responses;
 
     public override (int First, int Count) Parts => (0, items.Length);
@@ -25,29 +24,21 @@ internal sealed class ForwardedItems(BatchItem[] items) : ForwardedProposal
         bool isRejectedHere
     )
     {
-        _remainder = IsRemainder ? await PrepareRemainderAsync(request, deadline) : null;
+        request.Remainder = remainder;
+        body = remainder?.ToBody() ?? body;
         var result = await Forwarding.TryWriteAsync(request, body, deadline, tries, isRejectedHere, this);
-        if (IsRemainder && result is Result.Rejected { Problem: { Outcome: ProblemOutcome.Unknown } lost })
+        if (remainder is not null && result is Result.Rejected { Problem: { Outcome: ProblemOutcome.Unknown } lost })
         {
             _responses = [.. items.Select(_ => new Proposal.Unknown(lost.Detail))];
         }
-        else if (IsRemainder && _responses is not null)
-        {
-            // The session token needs the new leader's timeline, which this node learns by applying the write.
-            _ = await request.Node.Gate.ConfirmAsync(deadline.Token);
-        }
 
-        if (_responses is not null || _remainder?.All(static plan => plan.Rejection is not null) == true)
-        {
-            Decisions = Decide(request);
-        }
-
+        Decisions = _responses is null ? null : Decide(request, _responses);
         return result;
     }
 
     protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)
     {
-        if (StoredBytes.AppliesTo(request) || (IsRemainder && _remainder is null))
+        if (StoredBytes.AppliesTo(request))
         {
             return null;
         }
@@ -55,13 +46,8 @@ internal sealed class ForwardedItems(BatchItem[] items) : ForwardedProposal
         var transactions = new List<ReadOnlyMemory<byte>>(items.Length);
         for (var at = 0; at < items.Length; at++)
         {
-            if (_remainder?[at].Rejection is not null)
-            {
-                continue;
-            }
-
             // An item that depends on the leader's rows has no transaction here. Null then forwards the request.
-            var transaction = _remainder is null ? items[at].PrepareOnFollower(request) : _remainder[at].Transaction;
+            var transaction = items[at].PrepareOnFollower(request);
             if (transaction.IsEmpty)
             {
                 return null;
@@ -70,54 +56,20 @@ internal sealed class ForwardedItems(BatchItem[] items) : ForwardedProposal
             transactions.Add(Proposals.Envelop(BatchWrite.KeyOf(request, items[at]), request.Options, transaction));
         }
 
-        return transactions.Count > 0 ? transactions : null;
+        return transactions;
     }
 
     protected override void Conclude(RequestContext request, Proposal[] responses) => _responses = responses;
 
-    /// <summary>Null if only a leader may admit these items. They are then reported as not applied.</summary>
-    private async ValueTask<Plan[]?> PrepareRemainderAsync(RequestContext request, Deadline deadline)
-    {
-        if (
-            request.Options.Durability == Durability.All
-            || await Proposals.CatchUpAsync(request, key: null, deadline) is not null
-            || !request.Node.Sites.HasIdentity
-        )
-        {
-            return null;
-        }
-
-        var plans = new Plan[items.Length];
-        for (var at = 0; at < items.Length; at++)
-        {
-            var (plan, tooLarge, isLarge) = await Proposals.ExamineAsync(request, items[at], deadline);
-
-            // An item with an idempotency key may have a stored outcome, which overrides a rejection.
-            if (isLarge || tooLarge is not null || (plan.Rejection is not null && items[at].Key is not null))
-            {
-                return null;
-            }
-
-            plans[at] = plan;
-        }
-
-        return plans;
-    }
-
-    private Decision[] Decide(RequestContext request)
+    private Decision[] Decide(RequestContext request, Proposal[] responses)
     {
         var decisions = new Decision[items.Length];
-        for (int at = 0, sent = 0; at < items.Length; at++)
+        for (var at = 0; at < items.Length; at++)
         {
-            var rejection = _remainder?[at].Rejection;
-            var response = rejection is null ? _responses![sent++] : null;
-            if (response is Proposal.NotLeader && !IsRemainder && items[at].Key is null)
-            {
-                // An invalid item is missing from the log too, and its error was in the lost response.
-                rejection = items[at].Prepare(request).Rejection;
-            }
-
-            response = response?.IsTableChanged() == true ? new Proposal.NotLeader() : response;
+            // An invalid item is missing from the log too, and its error was in the lost response.
+            var mayBeInvalid = responses[at] is Proposal.NotLeader && items[at].Key is null;
+            var rejection = mayBeInvalid ? items[at].Prepare(request).Rejection : null;
+            var response = responses[at].IsTableChanged() ? new Proposal.NotLeader() : responses[at];
             decisions[at] = new Decision(rejection is null ? response : null, rejection);
         }
 

@@ -33,14 +33,9 @@ internal readonly struct ForwardAttempt : IDisposable
             // If the leader declines, either that term is too old, or the leader's clock is ahead.
             var declines = request.DeclinesBy(leader);
             var term = declines == 0 ? node.Store.Applied.Term : node.Consensus.Leadership.Term;
-            var skew = declines switch
-            {
-                0 when left > TimeSpan.Zero && left < _timeForTwoAttempts => _clockSkew,
-                0 when request.Options.Wait == TimeSpan.Zero && request.TimeToStart > TimeSpan.Zero => _clockSkew,
-                0 or 1 => TimeSpan.Zero,
-                _ => _clockSkew * (1 << Math.Min(declines - 2, MaxSkewDoublings)),
-            };
-            _watch = node.Consensus.WatchAttempt(term, left + skew, firstPart, parts);
+            var skew = node.Consensus.ClockLeadOf(leader.Id) ?? GuessClockLead(declines, left);
+            var grace = request.Options.Wait == TimeSpan.Zero && declines == 0 ? request.TimeToStart : TimeSpan.Zero;
+            _watch = node.Consensus.WatchAttempt(term, left + grace + skew, firstPart, parts);
         }
 
         request.OutgoingOrigin = _watch?.Origin;
@@ -87,4 +82,13 @@ internal readonly struct ForwardAttempt : IDisposable
         Limit.Dispose();
         _watch?.Dispose();
     }
+
+    /// <summary>A leader that has not reported its time may be ahead by any amount, and must still get writes.</summary>
+    private static TimeSpan GuessClockLead(int declines, TimeSpan left) =>
+        declines switch
+        {
+            0 when left > TimeSpan.Zero && left < _timeForTwoAttempts => _clockSkew,
+            0 or 1 => TimeSpan.Zero,
+            _ => _clockSkew * (1 << Math.Min(declines - 2, MaxSkewDoublings)),
+        };
 }

@@ -32,12 +32,6 @@ internal abstract class ForwardedProposal
     /// </summary>
     public abstract (int First, int Count) Parts { get; }
 
-    /// <summary>Whether a part of the request is applied, so that the request itself must not be forwarded.</summary>
-    public bool IsRemainder { get; init; }
-
-    /// <summary>Whether <see cref="TryAsync"/> could build the transactions, even if it could not send them.</summary>
-    public bool HasTransactions { get; private set; }
-
     /// <summary>Forwards the transactions, if that is possible.</summary>
     /// <returns>
     /// How forwarding ended; null if this path can't be used. Then nothing was changed, and the request itself may be
@@ -45,12 +39,11 @@ internal abstract class ForwardedProposal
     /// </returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)
     {
-        if ((!IsRemainder && NeedsWholeRequest(request)) || Transactions(request) is not { } transactions)
+        if (NeedsWholeRequest(request) || Transactions(request) is not { } transactions)
         {
             return null;
         }
 
-        HasTransactions = true;
         using var attempt = new ForwardAttempt(request, leader, deadline, firstPart: 0, transactions.Count);
         var responses = await request.Node.WriteThrottle.ProposeToAsync(request, leader, transactions, attempt.Limit);
         if (responses is null)

@@ -88,14 +88,6 @@ internal static class Forwarding
 
             // Try to forward only the transactions. If that gives null, forward the request itself.
             var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
-            if (proposed is null && proposal is { IsRemainder: true })
-            {
-                // The connection to a new leader may not be ready yet.
-                return proposal.HasTransactions
-                    ? await BackOffAsync(request, leader, tries, deadline)
-                    : new Result.NotLeader();
-            }
-
             var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline, proposal);
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
             if (forwarded is Forwarded.Answered or Forwarded.Recovered)

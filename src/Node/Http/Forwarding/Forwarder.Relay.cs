@@ -3,6 +3,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Http.Batches;
 
 namespace RaftCluster.Node.Http;
 
@@ -53,7 +54,9 @@ internal sealed partial class Forwarder
         NodeTrace.Propagate(request, call.Request.Headers);
         if (HeadLengthOf(call, request) > MaxHeadLength)
         {
-            await call.RejectAsync(_headTooLong);
+            await (
+                call.Remainder is { } unsent ? call.RespondAsync(unsent.ToResult(call)) : call.RejectAsync(_headTooLong)
+            );
             return Forwarded.Answered;
         }
 
@@ -75,7 +78,7 @@ internal sealed partial class Forwarder
                 return outcome;
             }
 
-            if (response.Content.Headers.ContentLength is { } length && length <= MaxBufferedBytes)
+            if (response.Content.Headers.ContentLength <= MaxBufferedBytes || call.Remainder is not null)
             {
                 bufferedBody = await response.Content.ReadAsByteArrayAsync(cancellation);
             }
@@ -99,6 +102,12 @@ internal sealed partial class Forwarder
 
             CopyStatusAndHeaders(call, response);
             call.RecordRelay(leader);
+            if (call.Remainder is { } remainder)
+            {
+                await PostBatch.WriteMergedResponseAsync(call, remainder, (int)response.StatusCode, bufferedBody!);
+                return Forwarded.Answered;
+            }
+
             call.ForwardedRejection = response.IsSuccessStatusCode ? [] : bufferedBody ?? [];
             if (bufferedBody is not null)
             {
@@ -141,7 +150,10 @@ internal sealed partial class Forwarder
         // about that attempt, unless it is a replay: the outcome that is stored under the write's idempotency key.
         var isStillInDoubt =
             Write.IsInDoubt(call) && !response.IsSuccessStatusCode && !response.Headers.Contains(HeaderNames.Replayed);
-        return isStillInDoubt ? Forwarded.Unknown : null;
+
+        // The web server's own errors have no body from which the items of a batch could get their results.
+        var lacksResults = call.Remainder is not null && response.Content.Headers.ContentType is null;
+        return isStillInDoubt || lacksResults ? Forwarded.Unknown : null;
     }
 
     /// <summary>Relays a body that is long, or of unknown length, chunk by chunk.</summary>

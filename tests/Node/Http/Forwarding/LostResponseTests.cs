@@ -100,6 +100,27 @@ public sealed class LostResponseTests : IAsyncLifetime
         Assert.Equal([1, 2], items.Select(item => item.GetProperty("value").GetInt32()));
     }
 
+    [Theory]
+    [InlineData("quorum", 200)]
+    [InlineData("all", 504)]
+    public async Task Remainder_that_needs_the_leader_is_sent_as_a_request(string durability, int ofRecovered)
+    {
+        var proposed = 0;
+        _leader.Consensus.BeforeProposal = () => ++proposed == 2 ? FreezeAsync() : Task.CompletedTask;
+        _follower.Consensus.ForwardsProposals = false;
+        var batch = $$"""{"items":[{{Add}},{{Add}},{"op":"delete","table":"none","key":"a","idempotencyKey":"k"}]}""";
+        var sent = _follower.SendAsync("POST", "/v1/batch", batch, Json, $"Raft-Durability: {durability}");
+
+        var items = (await FailOverDuringAsync(sent, followerLeads: false)).Json.GetProperty("items");
+
+        Assert.Equal(
+            [ofRecovered, 200, 404],
+            items.EnumerateArray().Select(item => item.GetProperty("status").GetInt32())
+        );
+        Assert.Equal(2, items[1].GetProperty("value").GetInt32());
+        Assert.Equal("items[2].table", items[2].GetProperty("problem").GetProperty("field").GetString());
+    }
+
     [Fact]
     public async Task Range_delete_of_etcd_reports_what_a_frozen_leader_removed()
     {
@@ -140,7 +161,22 @@ public sealed class LostResponseTests : IAsyncLifetime
         var expired = $"RaftCluster-Attempt: {new ProposalOrigin(0, 0, Expires: 1).ToHeader()}";
         Assert.Equal("not-applied", (await _leader.PutAsync("a", "1", "Raft-Forwarded-By: n2", expired)).Outcome);
 
-        _leader.Consensus.Clock = new Tomorrow();
+        _leader.Consensus.Clock = new Ahead(TimeSpan.FromDays(1));
+        Assert.Equal(201, (await _follower.PutAsync("a", "1")).Status);
+    }
+
+    [Theory]
+    [InlineData("150ms")]
+    [InlineData("400ms")]
+    public async Task Deadline_is_extended_only_by_the_measured_clock_skew(string wait)
+    {
+        // For the follower, this leader reads every request after a pause.
+        _leader.Consensus.Clock = new Ahead(TimeSpan.FromMilliseconds(500));
+        _follower.Consensus.ClockLead = TimeSpan.Zero;
+        Assert.InRange((await _follower.PutAsync("a", "1", $"Raft-Wait: {wait}")).Status, 503, 504);
+
+        _leader.Consensus.Clock = new Ahead(TimeSpan.FromDays(1));
+        _follower.Consensus.ClockLead = TimeSpan.FromDays(1);
         Assert.Equal(201, (await _follower.PutAsync("a", "1")).Status);
     }
 
@@ -164,8 +200,8 @@ public sealed class LostResponseTests : IAsyncLifetime
         next.Consensus.Do(new Command.Delete("kv", "absent"u8.ToArray(), Precondition.None));
     }
 
-    private sealed class Tomorrow : TimeProvider
+    private sealed class Ahead(TimeSpan lead) : TimeProvider
     {
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(1);
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + lead;
     }
 }

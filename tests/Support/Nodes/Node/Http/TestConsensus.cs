@@ -125,6 +125,10 @@ internal sealed partial class TestConsensus(
     /// <summary>Happens between a commit and its response.</summary>
     public Func<Task>? AfterProposal { get; set; }
 
+    public TimeSpan? ClockLead { get; set; }
+
+    public TimeSpan? ClockLeadOf(string node) => ClockLead;
+
     public IAttemptWatch? WatchAttempt(long term, TimeSpan? timeLeft, int firstPart, int parts) =>
         Attempts?.Begin(term, timeLeft, firstPart, parts);
 
