@@ -50,8 +50,19 @@ internal static class Fields
         bool second = false,
         bool third = false,
         bool fourth = false,
-        bool fifth = false
-    ) => writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0) | (fourth ? 8 : 0) | (fifth ? 16 : 0)));
+        bool fifth = false,
+        bool sixth = false
+    ) =>
+        writer.U8(
+            (byte)(
+                (first ? 1 : 0)
+                | (second ? 2 : 0)
+                | (third ? 4 : 0)
+                | (fourth ? 8 : 0)
+                | (fifth ? 16 : 0)
+                | (sixth ? 32 : 0)
+            )
+        );
 
     /// <summary>Reads a byte of flags, in which only the lowest <paramref name="knownBits"/> bits may be set.</summary>
     public static byte ReadFlags(this scoped ref SpanReader reader, int knownBits)

@@ -30,7 +30,11 @@ public abstract partial record Operation
         private const int HasMissingFlag = 4;
         private const int HasMaxItemsFlag = 8;
         private const int HasHidesFlag = 16;
-        private const int FlagCount = 5;
+        private const int HasPathsFlag = 32;
+        private const int FlagCount = 6;
+
+        /// <summary>Whether the value is a <see cref="PathPatch"/> instead of a merge patch.</summary>
+        public bool HasPaths { get; init; }
 
         /// <summary>
         /// A JSON object with the values that readers see in columns which were added after the row was written; may be
@@ -60,6 +64,7 @@ public abstract partial record Operation
         internal override byte Format =>
             this switch
             {
+                { HasPaths: true } => EntryFormats.OfPathPatches,
                 { Hides.IsEmpty: false } => EntryFormats.OfShownValues,
                 { MaxItems: > 0 } => EntryFormats.OfBoundedPatches,
                 { Missing.IsEmpty: false } => EntryFormats.OfPatchedDefaults,
@@ -82,6 +87,7 @@ public abstract partial record Operation
                 KeepNulls: (flags & KeepNullsFlag) != 0
             )
             {
+                HasPaths = (flags & HasPathsFlag) != 0,
                 Missing = (flags & HasMissingFlag) == 0 ? default : reader.LongBytes("missing members"),
                 Hides = (flags & HasHidesFlag) == 0 ? default : reader.LongBytes("hidden values"),
                 MaxItems = (flags & HasMaxItemsFlag) == 0 ? 0 : reader.I64("maximum of items"),
@@ -90,7 +96,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty, MaxItems > 0, !Hides.IsEmpty);
+            writer.WriteFlags(MustExist, KeepNulls, !Missing.IsEmpty, MaxItems > 0, !Hides.IsEmpty, HasPaths);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             writer.LongBytes(Value.Span);
@@ -117,7 +123,7 @@ public abstract partial record Operation
                 return new OperationResult.Patched(Found: false, Version: 0);
             }
 
-            if (Merge(context.Rows, Table, row, Value, KeepNulls, Missing, Hides.Span) is not { } version)
+            if (Merge(context.Rows, Table, row, Value, KeepNulls, Missing, Hides.Span, HasPaths) is not { } version)
             {
                 // Merge has failed the transaction.
                 return null;
@@ -137,26 +143,33 @@ public abstract partial record Operation
             ReadOnlyMemory<byte> patchJson,
             bool keepNulls,
             ReadOnlyMemory<byte> missing = default,
-            ReadOnlySpan<byte> hides = default
+            ReadOnlySpan<byte> hides = default,
+            bool hasPaths = false
         )
         {
             using var target = UserJson.TryParse(row.Value);
             using var patch = UserJson.TryParse(patchJson);
-            if (
-                target?.RootElement.ValueKind != JsonValueKind.Object
-                || patch?.RootElement.ValueKind != JsonValueKind.Object
-            )
+            if (patch is null || (!hasPaths && patch.RootElement.ValueKind != JsonValueKind.Object))
             {
-                rows.Fail(
-                    FailureKind.NotAnObject,
-                    patch?.RootElement.ValueKind != JsonValueKind.Object
-                        ? "the patch is no JSON object"
-                        : "the row's value is no JSON object"
-                );
+                rows.Fail(FailureKind.NotAnObject, "the patch is no JSON object");
                 return null;
             }
 
-            var merged = MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing, hides);
+            if (target?.RootElement.ValueKind != JsonValueKind.Object)
+            {
+                rows.Fail(FailureKind.NotAnObject, "the row's value is no JSON object");
+                return null;
+            }
+
+            var merged = hasPaths
+                ? PathPatch.Apply(target.RootElement, patch.RootElement, missing, hides)
+                : MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing, hides);
+            if (merged is null)
+            {
+                rows.Fail(FailureKind.NotAnObject, PathPatch.Mismatch);
+                return null;
+            }
+
             if (merged.Length > Transaction.MaximumComputedValueLength)
             {
                 rows.Fail(FailureKind.OutOfRange, "the row's value would be longer than 4 MiB");

@@ -19,8 +19,8 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     /// <summary>Validates the patch against the table's definition, and builds the transaction.</summary>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
-        // An array is the form of a patch for tables without a leader. HasObjects is true for every table but kv.
-        if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name))
+        // Steps other than set and remove are for leaderless tables. HasObjects is true for every table but kv.
+        if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name) && !PathPatchInput.Matches(json))
         {
             return Plan.Reject(
                 Problem.Malformed(

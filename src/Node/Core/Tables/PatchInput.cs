@@ -42,26 +42,39 @@ internal static class PatchInput
         ref Operation.Patch patch
     )
     {
-        if (Read(definition, json, out var value) is { } error)
+        var hasPaths = PathPatchInput.Matches(json);
+        if (
+            (hasPaths ? PathPatchInput.Read(definition, json, out var value) : Read(definition, json, out value)) is
+            { } error
+        )
         {
             return error;
         }
 
         // Two fields of a patch need a newer state version: Missing, and MaxItems, which limits the size of a shared
-        // table's merged rows. Set them only if the cluster has that version already. A patch must not raise it,
-        // because that would prevent a downgrade to 0.2.0.
+        // table's merged rows. Set them only if the cluster has that version already. A merge patch must not raise
+        // it, because that would prevent a downgrade to 0.2.0.
         List<byte> hides = [];
-        var missing = Writable.At(defaults.StateVersion).PatchedDefaults ? MissingFor(definition, json, hides) : [];
-        var isBounded = Writable.At(defaults.StateVersion).BoundedPatches && SharedLimits.IsBounded(definition);
+        var writable = Writable.At(hasPaths ? EntryFormats.OfPathPatches : defaults.StateVersion);
+        byte[] missing = [];
+        if (writable.PatchedDefaults)
+        {
+            missing = hasPaths
+                ? PathPatchInput.MissingFor(definition, json, hides)
+                : MissingFor(definition, json, hides);
+        }
+
+        var isBounded = writable.BoundedPatches && SharedLimits.IsBounded(definition);
 
         // In a table with columns, a null in the patch sets the column to null. In a free table, which has no columns,
         // it removes the member. A MaxItems of 0 means no limit.
         patch = patch with
         {
             Value = value,
+            HasPaths = hasPaths,
             KeepNulls = !definition.IsFree,
             Missing = missing,
-            Hides = Writable.At(defaults.StateVersion).ShownValues ? hides.ToArray() : default,
+            Hides = writable.ShownValues ? hides.ToArray() : default,
             MaxItems = isBounded ? SharedLimits.MaxItems : 0,
         };
         return null;

@@ -53,13 +53,15 @@ internal static class SharedLimits
         {
             using var before = JsonDocument.Parse(value, StrictJson.Options);
             using var change = JsonDocument.Parse(patch.Value, StrictJson.Options);
-            value = MergePatch.Apply(
-                before.RootElement,
-                change.RootElement,
-                patch.KeepNulls,
-                patch.Missing,
-                patch.Hides.Span
-            );
+            value = patch.HasPaths
+                ? PathPatch.Apply(before.RootElement, change.RootElement, patch.Missing, patch.Hides.Span) ?? value
+                : MergePatch.Apply(
+                    before.RootElement,
+                    change.RootElement,
+                    patch.KeepNulls,
+                    patch.Missing,
+                    patch.Hides.Span
+                );
             if (Count(definition, value) > allowed)
             {
                 return TooMany(maxItems);

@@ -77,10 +77,11 @@ internal static class RowSpec
     private static readonly Schema _step = Named(
         "RowStep",
         ObjectOf(
-                Required("op", Words(LeaderlessDefinition.StepNames)),
+                Required("op", Words(LeaderlessDefinition.StepNames.Concat(PathPatchInput.StepNames))),
+                Optional("path", ArrayOf(Any), "For set and remove: a column, then field names and array indexes."),
                 Optional("column", Text, "For add, a sum column; for addElement and removeElement, a set column."),
                 Optional("by", Number, "The amount of add; 1 when absent."),
-                Optional("value", Any, "The element, or the object that patch merges into the row.")
+                Optional("value", Any, "The value to set, the element, or the object that patch merges into the row.")
             )
             .Closed()
     );
@@ -292,7 +293,8 @@ internal static class RowSpec
         {
             Description =
                 "The media type must be specified. "
-                + "A merged row without a leader also takes a list of steps, which happen "
+                + "A list of set and remove steps replaces exactly their paths. "
+                + "A merged row without a leader also takes a list of the other steps, which happen "
                 + "together. "
                 + "Without a body it moves the expiry, except in a shared table. Only a row without a leader takes "
                 + "both a body and ttl.",

@@ -165,7 +165,7 @@ internal static class TransactionSpec
             "delete" or "get" => "key",
             "deleteRange" => "prefix, or start and end, or all for all rows",
             "range" => "prefix, or start and end; limit, keys, count, order",
-            "patch" => "key, value (RFC 7396)",
+            "patch" => "key, value (RFC 7396, or a list of set and remove steps)",
             "add" => "key, by (1), column, ttl for a new row",
             "append" => "key (of kv only), value or value64, contentType for a new row",
             _ => throw new InvalidOperationException(

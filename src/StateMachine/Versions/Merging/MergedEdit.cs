@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
@@ -81,6 +82,9 @@ public sealed partial class MergedEdit
 
     /// <summary>Whether <see cref="Add"/> has given a sum too many digits. The caller rejects such a write.</summary>
     public bool HasOverflowed { get; private set; }
+
+    /// <summary>Whether a path of <see cref="PatchPaths"/> did not match. The caller rejects such a write.</summary>
+    public bool HasMismatch { get; private set; }
 
     /// <summary>Writes the complete row.</summary>
     /// <param name="json">The row, a JSON object.</param>
@@ -171,6 +175,36 @@ public sealed partial class MergedEdit
             {
                 // An object in a plain column is patched as one value, so the latest write wins as a whole.
                 _columns[name] = new MergedColumn.Latest(_writerStamp, Patched(VisibleValue(name), value));
+            }
+        }
+    }
+
+    /// <summary>Applies a valid <see cref="PathPatch"/>, which must be the write's only change.</summary>
+    public void PatchPaths(ReadOnlyMemory<byte> json)
+    {
+        using var patch = JsonIdentity.Parse(json);
+        foreach (var steps in PathPatch.Read(patch.RootElement)!.GroupBy(static step => step.Path[0].Name!))
+        {
+            using var before = VisibleValue(steps.Key) is { } visible ? JsonIdentity.Parse(visible) : null;
+            var patched = PathPatch.ApplyAt(before?.RootElement ?? default, steps, depth: 1);
+            HasMismatch |= patched is null;
+            if (patched is null or [])
+            {
+                _columns.Remove(steps.Key);
+                continue;
+            }
+
+            using var after = JsonIdentity.Parse(patched);
+            Set(steps.Key, after.RootElement, read: null, isExplicit: true);
+            if (RuleOf(steps.Key).For(after.RootElement) == ColumnRule.Map)
+            {
+                // A named entry counts as written even if it is unchanged, so that it wins over an earlier write.
+                var named = steps.Select(static step => step.Path.ElementAtOrDefault(1).Name).ToHashSet();
+                foreach (var entry in after.RootElement.EnumerateObject().Where(entry => named.Contains(entry.Name)))
+                {
+                    OpenCollection(steps.Key)
+                        .Set(ItemName.OfMember(entry), _writerStamp, JsonIdentity.BytesOf(entry.Value).ToArray());
+                }
             }
         }
     }

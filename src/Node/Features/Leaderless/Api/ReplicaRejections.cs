@@ -175,6 +175,7 @@ internal static class ReplicaRejections
                     + "Spread them over more rows, or give the nodes more memory",
                 "body"
             ),
+            RowOutcome.PathMismatch => new Problem(ProblemCode.Conflict, StateMachine.Json.PathPatch.Mismatch),
             RowOutcome.SumTooLong => new Problem(
                 ProblemCode.Conflict,
                 "a sum would have more than 1,000 digits before the point; nothing was done"

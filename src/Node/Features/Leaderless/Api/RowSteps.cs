@@ -23,6 +23,13 @@ internal static class RowSteps
     public static ValidationError? Read(TableDefinition definition, JsonElement json, out List<RowStep> steps)
     {
         steps = [];
+        if (PathPatchInput.Matches(json))
+        {
+            var error = PathPatchInput.Read(definition, json, out var patch);
+            steps.Add(new RowStep(StepKind.Paths, Column: "", patch));
+            return error;
+        }
+
         if (json.ValueKind != JsonValueKind.Array)
         {
             var error = PatchInput.Read(definition, json, out var patch);

@@ -107,6 +107,11 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
             return new StampedWrite(new RowOutcome.SumTooLong());
         }
 
+        if (edit.HasMismatch)
+        {
+            return new StampedWrite(new RowOutcome.PathMismatch());
+        }
+
         // VersionOf combines a row's branches into the one version that clients see.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
         var head = BuildHead(row, before);
@@ -167,6 +172,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
                 break;
             case StepKind.RemoveElement:
                 edit.RemoveElement(step.Column, step.Json);
+                break;
+            case StepKind.Paths:
+                edit.PatchPaths(step.Json);
                 break;
             default:
                 // The only other kind is a patch.
@@ -256,8 +264,12 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
 
         foreach (var step in requested.Steps ?? [])
         {
-            var isPatch = step.Kind is not (StepKind.Add or StepKind.AddElement or StepKind.RemoveElement);
-            items += isPatch ? SharedLimits.Count(write.Table, step.Json) : 1;
+            items += step.Kind switch
+            {
+                StepKind.Patch => SharedLimits.Count(write.Table, step.Json),
+                StepKind.Paths => PathPatchInput.CountItems(write.Table, step.Json),
+                _ => 1,
+            };
         }
 
         return items > max;

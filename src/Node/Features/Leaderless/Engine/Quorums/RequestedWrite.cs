@@ -16,6 +16,9 @@ internal enum StepKind
 
     /// <summary>Removes an element from a set.</summary>
     RemoveElement,
+
+    /// <summary>Sets and removes paths. It stands for the whole list of a request.</summary>
+    Paths,
 }
 
 /// <summary>A step: a change of some columns of a row in such a table, in place of a put of the complete row.</summary>

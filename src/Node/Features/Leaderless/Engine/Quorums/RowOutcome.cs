@@ -118,6 +118,9 @@ internal abstract record RowOutcome
     /// <summary>A sum would have too many digits. Nothing was done.</summary>
     public sealed record SumTooLong : RowOutcome;
 
+    /// <summary>A path of the patch does not match the row. Nothing was done.</summary>
+    public sealed record PathMismatch : RowOutcome;
+
     /// <summary>The row's record would exceed its limits. Nothing was done.</summary>
     public sealed record TooLarge : RowOutcome;
 

@@ -1,0 +1,216 @@
+using System.Buffers;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine.Json;
+
+/// <summary>
+/// Replaces or removes the values at some paths of a row. Unlike a merge patch, it can replace an object, store a
+/// nested null, and reach into an array. Its form is <c>[{"path":["lines",0],"value":…},{"path":["note"]}]</c>.
+/// </summary>
+/// <remarks>
+/// All steps are applied in one pass, so the cost is the row's length plus theirs. A removal therefore does not shift
+/// the indexes of later steps.
+/// </remarks>
+public static class PathPatch
+{
+    /// <summary>Why a patch can't be applied to a row.</summary>
+    public const string Mismatch =
+        "a path of the patch does not match the row: a name needs an object, and an index an existing array element";
+
+    /// <summary>Returns the patched row; null if the patch is malformed, or a path does not match the row.</summary>
+    /// <param name="missing">As for <see cref="MergePatch.Apply"/>.</param>
+    /// <param name="hides">As for <see cref="MergePatch.Apply"/>.</param>
+    public static byte[]? Apply(
+        JsonElement row,
+        JsonElement patch,
+        ReadOnlyMemory<byte> missing,
+        ReadOnlySpan<byte> hides
+    )
+    {
+        if (Read(patch) is not { } steps)
+        {
+            return null;
+        }
+
+        using var assumed = missing.IsEmpty ? null : UserJson.TryParse(missing);
+        if (assumed?.RootElement.ValueKind == JsonValueKind.Object)
+        {
+            foreach (var (at, column) in assumed.RootElement.EnumerateObject().Index())
+            {
+                var hidden = at < hides.Length ? (ValueKinds)hides[at] : ValueKinds.None;
+                if (!row.TryGetProperty(column.Name, out var stored) || hidden.Includes(stored))
+                {
+                    steps.Insert(0, new Step([new Segment(column.Name, Index: 0)], column.Value));
+                }
+            }
+        }
+
+        return ApplyAt(row, steps, depth: 0);
+    }
+
+    /// <summary>Patches the value to which the first <paramref name="depth"/> segments of all steps lead.</summary>
+    /// <returns>The new value; empty if there is none; null if a path does not match.</returns>
+    internal static byte[]? ApplyAt(JsonElement value, IEnumerable<Step> steps, int depth)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        return Write(json, Resolve(value, steps, depth), depth) ? json.WrittenSpan.ToArray() : null;
+    }
+
+    /// <summary>Returns null for a malformed patch.</summary>
+    internal static List<Step>? Read(JsonElement patch)
+    {
+        if (patch.ValueKind != JsonValueKind.Array)
+        {
+            return null;
+        }
+
+        var steps = new List<Step>();
+        foreach (var step in patch.EnumerateArray())
+        {
+            if (step.ValueKind != JsonValueKind.Object || !step.TryGetProperty("path", out var path) || !IsPath(path))
+            {
+                return null;
+            }
+
+            var segments = path.EnumerateArray()
+                .Select(static segment =>
+                    segment.ValueKind == JsonValueKind.String
+                        ? new Segment(segment.GetString(), Index: 0)
+                        : new Segment(Name: null, segment.GetInt32())
+                );
+            steps.Add(new Step([.. segments], step.TryGetProperty("value", out var value) ? value : default));
+        }
+
+        return steps;
+    }
+
+    /// <summary>Whether it is a column's name, followed by field names and array indexes.</summary>
+    public static bool IsPath(JsonElement path) =>
+        path.ValueKind == JsonValueKind.Array
+        && path.GetArrayLength() is > 0 and <= UserJson.MaximumDepth
+        && path[0].ValueKind == JsonValueKind.String
+        && path.EnumerateArray()
+            .All(static segment =>
+                segment.ValueKind == JsonValueKind.String
+                || (segment.ValueKind == JsonValueKind.Number && segment.TryGetInt32(out var index) && index >= 0)
+            );
+
+    /// <summary>A step that ends at this value overrides all earlier steps at or below it.</summary>
+    private static Edit Resolve(JsonElement value, IEnumerable<Step> steps, int depth)
+    {
+        List<Step>? below = null;
+        foreach (var step in steps)
+        {
+            if (step.Path.Length == depth)
+            {
+                (value, below) = (step.Value, null);
+            }
+            else
+            {
+                (below ??= []).Add(step);
+            }
+        }
+
+        // A removal creates no parents.
+        var isEmpty = value.ValueKind is JsonValueKind.Undefined or JsonValueKind.Null;
+        return new Edit(value, isEmpty && below?.TrueForAll(static step => step.Removes) == true ? null : below);
+    }
+
+    private static bool Write(ArrayBufferWriter<byte> json, Edit edit, int depth)
+    {
+        if (edit.Below is null)
+        {
+            json.Write(edit.IsAbsent ? default : JsonMarshal.GetRawUtf8Value(edit.Value));
+            return true;
+        }
+
+        var steps = edit.Below.ToLookup(step => step.Path[depth]);
+        return edit.Value.ValueKind switch
+        {
+            JsonValueKind.Array => steps.All(group =>
+                group.Key.Name is null
+                && (group.Key.Index < edit.Value.GetArrayLength() || group.All(static step => step.Removes))
+            ) && WriteArray(json, edit.Value, steps, depth + 1),
+            JsonValueKind.Object or JsonValueKind.Null or JsonValueKind.Undefined => steps.All(static group =>
+                group.Key.Name is not null
+            ) && WriteObject(json, edit.Value, steps, depth + 1),
+            _ => false,
+        };
+    }
+
+    private static bool WriteArray(
+        ArrayBufferWriter<byte> json,
+        JsonElement array,
+        ILookup<Segment, Step> steps,
+        int depth
+    )
+    {
+        json.Write("["u8);
+        var (start, matches) = (json.WrittenCount, true);
+        foreach (var (at, element) in array.EnumerateArray().Index())
+        {
+            if (Resolve(element, steps[new Segment(Name: null, at)], depth) is { IsAbsent: false } edit)
+            {
+                json.Write(json.WrittenCount == start ? ""u8 : ","u8);
+                matches &= Write(json, edit, depth);
+            }
+        }
+
+        json.Write("]"u8);
+        return matches;
+    }
+
+    private static bool WriteObject(
+        ArrayBufferWriter<byte> json,
+        JsonElement value,
+        ILookup<Segment, Step> steps,
+        int depth
+    )
+    {
+        // Of duplicate fields, which a row of kv may have, the last one wins.
+        var fields = new OrderedDictionary<string, JsonElement>(StringComparer.Ordinal);
+        if (value.ValueKind == JsonValueKind.Object)
+        {
+            foreach (var property in value.EnumerateObject())
+            {
+                fields[property.Name] = property.Value;
+            }
+        }
+
+        foreach (var group in steps)
+        {
+            fields.TryAdd(group.Key.Name!, default);
+        }
+
+        json.Write("{"u8);
+        var (start, matches) = (json.WrittenCount, true);
+        foreach (var (name, stored) in fields)
+        {
+            if (Resolve(stored, steps[new Segment(name, Index: 0)], depth) is { IsAbsent: false } edit)
+            {
+                json.Write(json.WrittenCount == start ? ""u8 : ","u8);
+                UserJson.WriteString(json, name);
+                json.Write(":"u8);
+                matches &= Write(json, edit, depth);
+            }
+        }
+
+        json.Write("}"u8);
+        return matches;
+    }
+
+    /// <summary>A field's name, or an array index if the name is null.</summary>
+    internal readonly record struct Segment(string? Name, int Index);
+
+    internal sealed record Step(Segment[] Path, JsonElement Value)
+    {
+        public bool Removes => Value.ValueKind == JsonValueKind.Undefined;
+    }
+
+    /// <summary>A value, and the steps that remain to be applied inside it.</summary>
+    private readonly record struct Edit(JsonElement Value, List<Step>? Below)
+    {
+        public bool IsAbsent => Below is null && Value.ValueKind == JsonValueKind.Undefined;
+    }
+}
