@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Medallion.Threading;
+using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.Caching.Distributed;
 using RaftCluster.Client;
 using RaftCluster.Samples.Service;
@@ -9,6 +10,8 @@ var builder = WebApplication.CreateSlimBuilder(args);
 builder.Configuration.AddRaftCluster("config/shop");
 builder.Services.AddRaftClusterCache();
 builder.Services.AddRaftClusterLocks();
+builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToRaftCluster("secrets/shop");
+builder.Services.AddAuthentication().AddCookie();
 builder.Services.AddHostedService<Reporter>();
 builder.Services.AddHealthChecks().AddRaftCluster();
 
@@ -16,6 +19,8 @@ var app = builder.Build();
 var whileInUse = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(20) };
 
 app.MapHealthChecks("/health");
+app.MapLogins();
+app.MapProducts();
 app.MapGet("/", (IConfiguration configuration) => configuration["Greeting"]);
 
 app.MapPut(

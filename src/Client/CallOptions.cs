@@ -74,8 +74,8 @@ public sealed record WriteOptions
     public string? ContentType { get; init; }
 
     /// <summary>
-    /// The time after which the row expires; null for never. Applies only to a put, and can't be combined with
-    /// <see cref="Lease"/>.
+    /// The time after which the row expires; null for never. Applies to a put, and to an addition that creates its row.
+    /// It can't be combined with <see cref="Lease"/>.
     /// </summary>
     /// <remarks>
     /// In a table without a leader it also applies to a patch. There, null means the table's default, and
@@ -131,6 +131,12 @@ public sealed record WriteOptions
     /// a table that makes such keys. Nodes before 0.4.0 reject that.
     /// </summary>
     public bool IsImport { get; init; }
+
+    /// <summary>
+    /// For a typed <c>UpdateAsync</c> or <c>TryUpdateAsync</c>: whether to throw <see cref="InvalidOperationException"/>
+    /// instead of replacing a list element that has JSON fields which its type lacks.
+    /// </summary>
+    public bool ProtectUnknownFields { get; init; }
 
     /// <summary>The session that the write belongs to; null for the client's own.</summary>
     public ClientSession? Session { get; init; }

@@ -185,7 +185,10 @@ public partial class RaftClusterClient : IDisposable
     /// The row's key, at least one byte long. See <see cref="KeyText"/> for keys that are not UTF-8.
     /// </param>
     /// <param name="by">The amount to add, which may be negative.</param>
-    /// <param name="options">The durability and the fences. For a condition, use a <see cref="Transaction()"/>.</param>
+    /// <param name="options">
+    /// The durability, the fences, and the time to live of a new row. For a condition, use a
+    /// <see cref="Transaction()"/>.
+    /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">
     /// The row does not hold a number, or the sum does not fit. Nothing was changed.
@@ -195,7 +198,13 @@ public partial class RaftClusterClient : IDisposable
         decimal by,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Transaction().AddAsync(RowAddress.Kv(key).Add(by), options, cancellation);
+    ) =>
+        Transaction()
+            .AddAsync(
+                RowAddress.Kv(key).Addition(by, column: null, options?.TimeToLive),
+                options is null ? null : options with { TimeToLive = null },
+                cancellation
+            );
 
     /// <summary>Atomically appends bytes to a row's value, creating the row if it is absent.</summary>
     /// <param name="key">

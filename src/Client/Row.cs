@@ -56,10 +56,22 @@ public sealed record Row(
     /// </exception>
     public T As<T>(JsonTypeInfo<T> type)
     {
-        var value =
-            JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException($"The row '{Key}' is JSON null.");
-        Spelling.Check(Value.Span, type);
-        return value;
+        try
+        {
+            var value = TypedJson.Read(Value.Span, type) ?? throw new JsonException("The row is JSON null.");
+            Spelling.Check(Value.Span, type);
+            return value;
+        }
+        catch (JsonException error)
+        {
+            throw new JsonException(WithKey(error), error.Path, error.LineNumber, error.BytePositionInLine, error);
+        }
+        catch (NotSupportedException error)
+        {
+            throw new NotSupportedException(WithKey(error), error);
+        }
+
+        string WithKey(Exception error) => $"{error.Message} The row's key is '{Key}'.";
     }
 
     internal Row<T> Typed<T>(JsonTypeInfo<T> type)

@@ -24,6 +24,19 @@ internal static class RowUpdate
     )
     {
         ArgumentNullException.ThrowIfNull(change);
+        return (await TryAsync(get, put, key, read => change(read), options, cancellationToken))!;
+    }
+
+    /// <summary>Writes nothing and returns null if the change returns null.</summary>
+    internal static async Task<Row?> TryAsync(
+        Func<string, ReadOptions?, CancellationToken, Task<GetResult>> get,
+        Func<string, ReadOnlyMemory<byte>, WriteOptions?, CancellationToken, Task<PutResult>> put,
+        string key,
+        Func<Row?, ReadOnlyMemory<byte>?> change,
+        WriteOptions? options,
+        CancellationToken cancellationToken
+    )
+    {
         options ??= WriteOptions.Default;
         if (options.When != Precondition.None || options.Idempotency.IsGiven || options.Durability != Durability.Quorum)
         {
@@ -37,7 +50,11 @@ internal static class RowUpdate
         for (var pauses = 0; ; pauses++)
         {
             var read = (await get(key, fresh, cancellationToken)).Row;
-            var value = change(read);
+            if (change(read) is not { } value)
+            {
+                return null;
+            }
+
             // A lost race must come back as a result and not as an exception, so that the loop can retry. The row keeps
             // its content type and its lease, unless the caller specifies others or a TTL.
             var write = options with
@@ -78,18 +95,6 @@ internal static class RowUpdate
             Session = write.Session,
         };
 
-    /// <summary>Applies a typed change to a row, preserving the columns that the type lacks.</summary>
-    internal static byte[] Typed<T>(Row? read, Func<T?, T> change, JsonTypeInfo<T> type)
-    {
-        if (read is null)
-        {
-            return JsonSerializer.SerializeToUtf8Bytes(change(default), type);
-        }
-
-        var value = read.As(type);
-        return Overlay(JsonNode.Parse(read.Value.Span)!.AsObject(), Columns(value, type), Columns(change(value), type));
-    }
-
     /// <summary>
     /// Resolves a conflict by merging its versions into one row. Columns that the type lacks come from the version that
     /// equals the result, or else from the first. There are no versions if all of them were deletes.
@@ -98,11 +103,19 @@ internal static class RowUpdate
     {
         var values = versions.ConvertAll(version => version.Deserialize(type)!);
         var before = values.ConvertAll(value => Columns(value, type));
-        var after = Columns(merge(values), type);
+        var merged = merge(values);
+        var after = Columns(merged, type);
         var baseVersion = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
-        return versions.Count == 0
-            ? Overlay(row: [], before: [], after)
-            : Overlay(JsonObject.Create(versions[baseVersion])!, before[baseVersion], after);
+        return MergePatch.Bytes(
+            versions.Count == 0
+                ? after
+                : RowOverlay.Apply(
+                    JsonObject.Create(versions[baseVersion])!,
+                    before[baseVersion],
+                    TypedJson.Changed(merged, type, before[baseVersion]),
+                    new(type)
+                )
+        );
     }
 
     /// <summary>
@@ -116,10 +129,7 @@ internal static class RowUpdate
             var ttl => ttl == Timeout.InfiniteTimeSpan ? null : ttl,
         };
 
-    private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after) =>
-        MergePatch.Bytes(RowOverlay.Apply(row, before, after));
-
-    private static JsonObject Columns<T>(T value, JsonTypeInfo<T> type) =>
+    internal static JsonObject Columns<T>(T value, JsonTypeInfo<T> type) =>
         JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type)) as JsonObject
         ?? throw new JsonException("A row of a table is a JSON object.");
 }

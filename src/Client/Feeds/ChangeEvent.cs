@@ -90,5 +90,5 @@ public sealed record RowValue(ReadOnlyMemory<byte> Value, string? ContentType)
     /// </param>
     /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
     public T As<T>(JsonTypeInfo<T> type) =>
-        JsonSerializer.Deserialize(Value.Span, type) ?? throw new JsonException("The value is JSON null.");
+        TypedJson.Read(Value.Span, type) ?? throw new JsonException("The value is JSON null.");
 }

@@ -15,13 +15,15 @@ internal static class MergePatch
     internal static byte[] Full<T>(T value, JsonTypeInfo<T> type)
     {
         var patch = Object(value, type);
+        JsonObject? full = null;
         foreach (var member in type.Properties)
         {
             // Add each readable property that the serializer has omitted: its value, or null, which clears the column.
             if (member is { Get: { } get, IsExtensionData: false } && !patch.ContainsKey(member.Name))
             {
                 patch[member.Name] = get(value!) is { } omitted
-                    ? JsonSerializer.SerializeToNode(omitted, type.Options.GetTypeInfo(member.PropertyType))
+                    ? (full ??= TypedJson.Columns(value, type, before: []))[member.Name]?.DeepClone()
+                        ?? JsonSerializer.SerializeToNode(omitted, type.Options.GetTypeInfo(member.PropertyType))
                     : null;
             }
         }

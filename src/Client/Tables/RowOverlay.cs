@@ -9,7 +9,14 @@ namespace RaftCluster.Client;
 internal static class RowOverlay
 {
     /// <summary>Returns a copy of <paramref name="stored"/> with the difference of the other two.</summary>
-    internal static JsonObject Apply(JsonObject stored, JsonObject before, JsonObject after)
+    /// <remarks>With <paramref name="protects"/>, it enforces <see cref="WriteOptions.ProtectUnknownFields"/>.</remarks>
+    internal static JsonObject Apply(
+        JsonObject stored,
+        JsonObject before,
+        JsonObject after,
+        JsonShape shape,
+        bool protects = false
+    )
     {
         var result = stored.DeepClone().AsObject();
 
@@ -28,12 +35,19 @@ internal static class RowOverlay
             if (!before.TryGetPropertyValue(name, out var old))
             {
                 // The discriminator of a derived type must stay first.
-                _ = result.Remove(name);
-                result.Insert(after.GetAt(0).Key == name ? 0 : result.Count, name, value?.DeepClone());
+                _ = result.Remove(shape.NameIn(stored, name) ?? name);
+                var isFirst = after.GetAt(0).Key == name && shape.Property(after, name) is null;
+                result.Insert(isFirst ? 0 : result.Count, name, value?.DeepClone());
             }
             else if (!JsonNode.DeepEquals(old, value))
             {
-                result[StoredName(name)] = Changed(stored[StoredName(name)], old, value);
+                result[StoredName(name)] = Changed(
+                    stored[StoredName(name)],
+                    old,
+                    value,
+                    shape.Field(after, name),
+                    protects
+                );
             }
         }
 
@@ -43,15 +57,23 @@ internal static class RowOverlay
             !stored.ContainsKey(name) && spellings.TryGetValue(name, out var other) ? other : name;
     }
 
-    private static JsonNode? Changed(JsonNode? stored, JsonNode? before, JsonNode? after) =>
+    private static JsonNode? Changed(
+        JsonNode? stored,
+        JsonNode? before,
+        JsonNode? after,
+        JsonShape shape,
+        bool protects
+    ) =>
         (stored, before, after) switch
         {
             (JsonObject found, JsonObject old, JsonObject value) when CanRemove(found, old, value) => Apply(
                 found,
                 old,
-                value
+                value,
+                shape,
+                protects
             ),
-            (JsonArray found, JsonArray old, JsonArray value) => Apply(found, old, value),
+            (JsonArray found, JsonArray old, JsonArray value) => Apply(found, old, value, shape.Element, protects),
             _ => after?.DeepClone(),
         };
 
@@ -60,30 +82,63 @@ internal static class RowOverlay
         before.All(member => member.Value is null || after.ContainsKey(member.Key) || stored.ContainsKey(member.Key));
 
     /// <summary>Keeps the stored form of each unchanged element, wherever it has moved.</summary>
-    private static JsonArray Apply(JsonArray stored, JsonArray before, JsonArray after)
+    private static JsonArray Apply(JsonArray stored, JsonArray before, JsonArray after, JsonShape shape, bool protects)
     {
-        var unchanged = before
-            .Zip(stored)
-            .Where(static pair => pair.First is JsonObject or JsonArray && Agree(pair.First, pair.Second))
-            .GroupBy(static pair => pair.First!.ToJsonString(), static pair => pair.Second)
-            .ToDictionary(static equal => equal.Key, static equal => new Queue<JsonNode?>(equal));
-        return new JsonArray([.. after.Select(element => StoredForm(element)?.DeepClone())]);
+        // An initializer may give each reading another value, so prefer the caller's reading. That is not possible if
+        // a set has reordered the elements.
+        var typed = stored.Select(element => element is JsonValue ? element : shape.Normalize(element)).ToList();
+        var isInOrder = shape.Type is not null && before.Count == stored.Count && before.Zip(typed, stored).All(Agree);
+        var unused = stored
+            .Index()
+            .Where(static one => one.Item is JsonObject or JsonArray)
+            .GroupBy(
+                one => (IsAt(one.Index) ? before[one.Index] : typed[one.Index])?.ToJsonString() ?? "",
+                static one => one.Index
+            )
+            .ToDictionary(static equal => equal.Key, static equal => new Queue<int>(equal));
+        var hasNew = false;
+        var result = new JsonArray([.. after.Select(element => StoredForm(element)?.DeepClone())]);
 
-        JsonNode? StoredForm(JsonNode? element) =>
-            element is not null && unchanged.TryGetValue(element.ToJsonString(), out var equal) && equal.Count > 0
-                ? equal.Dequeue()
-                : element;
+        // Nothing tells a changed element from one that was removed while another was added.
+        var dropped = unused
+            .Values.SelectMany(static equal => equal)
+            .Select(at => shape.FindUnknown(stored[at], IsAt(at) ? before[at] : typed[at]));
+        return protects && hasNew && dropped.FirstOrDefault(static path => path is not null) is { } lost
+            ? throw new InvalidOperationException(
+                $"The update would erase {lost}, which the row's type lacks. Nothing was written. "
+                    + "Change the list element with PatchAsync and Set."
+            )
+            : result;
+
+        // Without metadata, the stored element must have all fields of the typed one.
+        bool IsAt(int at) =>
+            isInOrder || (shape.Type is null && at < before.Count && Agree((before[at], stored[at], before[at])));
+
+        JsonNode? StoredForm(JsonNode? element)
+        {
+            if (element is not null && unused.TryGetValue(element.ToJsonString(), out var equal) && equal.Count > 0)
+            {
+                return stored[equal.Dequeue()];
+            }
+
+            hasNew = true;
+            return element;
+        }
     }
 
-    /// <summary>Whether the stored element has all of the typed one. A set may have reordered the elements.</summary>
-    private static bool Agree(JsonNode? typed, JsonNode? stored) =>
-        (typed, stored) switch
+    /// <summary>Whether two readings are equal in all fields that the stored element has.</summary>
+    private static bool Agree((JsonNode? First, JsonNode? Second, JsonNode? Stored) element) =>
+        JsonNode.DeepEquals(element.First, element.Second)
+        || element switch
         {
-            (JsonObject one, JsonObject other) => one.All(member =>
-                other.TryGetPropertyValue(member.Key, out var value) ? Agree(member.Value, value) : member.Value is null
+            (JsonObject first, JsonObject second, JsonObject stored) => first.All(one =>
+                JsonNode.DeepEquals(one.Value, second[one.Key])
+                || stored
+                    .Where(other => other.Key.Equals(one.Key, StringComparison.OrdinalIgnoreCase))
+                    .All(other => Agree((one.Value, second[one.Key], other.Value)))
             ),
-            (JsonArray one, JsonArray other) => one.Count == other.Count
-                && one.Zip(other, Agree).All(static agrees => agrees),
-            _ => JsonNode.DeepEquals(typed, stored),
+            (JsonArray first, JsonArray second, JsonArray stored) => first.Count == second.Count
+                && first.Zip(second, stored).All(Agree),
+            _ => false,
         };
 }

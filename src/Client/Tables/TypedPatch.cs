@@ -15,12 +15,12 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         CancellationToken cancellation
     )
     {
-        var (held, after) = (MergePatch.Object(read.Value, type), MergePatch.Object(changed, type));
         var isInPlace = ReferenceEquals(read.Value, changed);
         var stored = baseline is null
-            ? held
+            ? MergePatch.Object(read.Value, type)
             : Parse(isInPlace ? baseline.Written : baseline.JsonFor(options.Idempotency));
-        var before = baseline is null ? held : AsTyped(stored);
+        var before = baseline is null ? stored : AsTyped(stored);
+        var (held, after) = (TypedJson.Changed(read.Value, type, before), TypedJson.Changed(changed, type, before));
         var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
         if (isInPlace)
         {
@@ -45,12 +45,12 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             }
         }
 
-        var wanted = RowOverlay.Apply(stored, before, after);
+        var wanted = Overlay(stored, before, after);
         var patch = MergePatch.Between(stored, wanted);
 
         // A caller's idempotency key stands for one request, and a compare-and-swap would differ at each repetition.
         var result =
-            !options.Idempotency.IsGiven && LosesNull(patch, wanted)
+            !options.Idempotency.IsGiven && (LosesNull(patch, wanted) || AddsDiscriminator(stored, wanted, new(type)))
                 ? await ReplaceAsync(read.Key, before, after, options, cancellation)
                 : null;
 
@@ -62,8 +62,8 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             // Only the columns that the row's own object shares with the stored value move on.
             baseline.Advance(
                 options.Idempotency,
-                MergePatch.Bytes(RowOverlay.Apply(stored, Shared(before), Shared(after))),
-                MergePatch.Bytes(RowOverlay.Apply(Parse(baseline.Written), before, after))
+                MergePatch.Bytes(Overlay(stored, Shared(before), Shared(after))),
+                MergePatch.Bytes(Overlay(Parse(baseline.Written), before, after))
             );
         }
 
@@ -116,7 +116,19 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         }
     }
 
-    private JsonObject AsTyped(JsonObject row) => MergePatch.Object(row.Deserialize(type)!, type);
+    /// <summary>A merge patch appends new fields, but most readers need the discriminator first.</summary>
+    private static bool AddsDiscriminator(JsonNode? stored, JsonNode? wanted, JsonShape shape) =>
+        (stored, wanted) is (JsonObject old, JsonObject fields)
+        && fields.Any(one =>
+            old.TryGetPropertyValue(one.Key, out var value)
+                ? AddsDiscriminator(value, one.Value, shape.Field(fields, one.Key))
+                : one.Key == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName
+        );
+
+    private JsonObject Overlay(JsonObject stored, JsonObject before, JsonObject after) =>
+        RowOverlay.Apply(stored, before, after, new(type));
+
+    private JsonObject AsTyped(JsonObject row) => MergePatch.Object(TypedJson.Read(MergePatch.Bytes(row), type)!, type);
 
     /// <summary>
     /// A merge patch can't store a null inside a column. That matters if the type reads a missing member as something
@@ -164,7 +176,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
                 Durability = options.Durability is Durability.Leader ? Durability.Quorum : options.Durability,
                 Lease = options.TimeToLive is null ? current.Lease : null,
             };
-            var row = MergePatch.Bytes(RowOverlay.Apply(Parse(current.Value), before, after));
+            var row = MergePatch.Bytes(Overlay(Parse(current.Value), before, after));
             try
             {
                 var result = await rows.PutAsync(key, row, write, cancellation);

@@ -61,7 +61,7 @@ public class TableClient<T>
     /// <summary>
     /// Writes a complete row. Columns that <typeparamref name="T"/> lacks, such as those added by a newer version of a
     /// service, lose their values. To preserve them in an existing row, use
-    /// <see cref="PatchAsync(Row{T}, T, WriteOptions?, CancellationToken)"/>.
+    /// <see cref="PatchAsync(string, Action{PatchBuilder{T}}, WriteOptions?, CancellationToken)"/>.
     /// </summary>
     /// <param name="key">The row's key.</param>
     /// <param name="value">The row's value.</param>
@@ -78,6 +78,10 @@ public class TableClient<T>
     /// Reads a row, changes it, and writes it back, retrying if another client changed it in the meantime. The row
     /// keeps its lease, and the columns that <typeparamref name="T"/> lacks. A table without a leader rejects this.
     /// </summary>
+    /// <remarks>
+    /// Nulls and defaults are stored even if the serializer omits them. A changed list element is replaced as a whole:
+    /// see <see cref="WriteOptions.ProtectUnknownFields"/>.
+    /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="change">
     /// Computes the new value from the current one, which is null if the row is absent. It may be called several times.
@@ -93,14 +97,51 @@ public class TableClient<T>
     )
     {
         ArgumentNullException.ThrowIfNull(change);
-        var row = await Rows.UpdateAsync(key, read => RowUpdate.Typed(read, change, _type), options, cancellationToken);
-        return row.Typed(_type);
+        return (
+            await new TypedUpdate<T>(Rows, _type, change, mayDecline: false).RunAsync(key, options, cancellationToken)
+        )!;
     }
+
+    /// <summary>
+    /// Works like <see cref="UpdateAsync"/>, but writes nothing if the function returns null or an unchanged value.
+    /// </summary>
+    /// <returns>The row as it was written; null if nothing was written.</returns>
+    /// <inheritdoc cref="UpdateAsync"/>
+    public virtual Task<Row<T>?> TryUpdateAsync(
+        string key,
+        Func<T?, T?> change,
+        WriteOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(change);
+        return new TypedUpdate<T>(Rows, _type, change, mayDecline: true).RunAsync(key, options, cancellationToken);
+    }
+
+    /// <summary>Atomically replaces or removes the named parts of a row. It needs nodes of 0.7.0 or later.</summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="changes">Names the changes. It is called once.</param>
+    /// <param name="options">The precondition and the durability.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
+    /// <example>
+    /// <code>
+    /// await users.PatchAsync(made.Key, p => p.Set(x => x.Name, "Ada L.").Set(x => x.Logins, 0));
+    /// </code>
+    /// </example>
+    [OverloadResolutionPriority(-1)] // Otherwise PatchAsync(key, new(…)) would be ambiguous.
+    public virtual Task<PutResult> PatchAsync(
+        string key,
+        Action<PatchBuilder<T>> changes,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.PatchAsync(key, new PatchBuilder<T>(_type).Build(changes), options, cancellation);
 
     /// <summary>
     /// Updates a row that was read earlier. Only the changed columns are sent, so the others keep their current values.
     /// </summary>
     /// <remarks>
+    /// It finds the changes by comparing values, so prefer the overload that names them.
     /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
     /// keep what others have added to it since the read. A null in a dictionary is stored by compare-and-swap, which a
     /// table without a leader rejects.
@@ -246,6 +287,15 @@ public class TableClient<T>
     /// <param name="options">Only the time to live and the lease are used.</param>
     public virtual Operation<WrittenRow> PutOperation(string key, T value, WriteOptions? options = null) =>
         Rows[key].PutJson(value, _type, options);
+
+    /// <summary>
+    /// Creates the operation of a transaction that replaces or removes the named parts of a row. Its result is null if
+    /// there is no such row.
+    /// </summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="changes">Names the changes. It is called once.</param>
+    public virtual Operation<WrittenRow?> PatchOperation(string key, Action<PatchBuilder<T>> changes) =>
+        Rows[key].Patch(new PatchBuilder<T>(_type).Build(changes));
 
     /// <summary>Creates the operation of a transaction that reads a row. Its result is null if there is none.</summary>
     /// <param name="key">The row's key.</param>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -70,7 +71,7 @@ public readonly record struct RowAddress
         new(this, "value64", comparison, writer => writer.WriteBase64StringValue(value.Span));
 
     /// <summary>
-    /// Compares the row's value as a number. An absent row counts as 0, as it does for <see cref="Add"/>.
+    /// Compares the row's value as a number. An absent row counts as 0, as it does for an addition.
     /// </summary>
     /// <param name="comparison">The comparison operator.</param>
     /// <param name="amount">The value to compare with.</param>
@@ -158,7 +159,17 @@ public readonly record struct RowAddress
     /// </summary>
     /// <param name="by">The amount to add, which may be negative.</param>
     /// <param name="column">The column; null in <c>kv</c>.</param>
-    public Operation<AddResult> Add(decimal by, string? column = null)
+    public Operation<AddResult> Add(decimal by, string? column = null) => Addition(by, column, timeToLive: null);
+
+    /// <summary>Adds to a counter that expires, as a rate limit needs. A missing value counts as 0.</summary>
+    /// <param name="by">The amount to add, which may be negative.</param>
+    /// <param name="timeToLive">Applies only if this creates the row, so later additions don't extend it.</param>
+    /// <param name="column">The column; null in <c>kv</c>.</param>
+    [OverloadResolutionPriority(-1)] // Otherwise Add(1, default) would be ambiguous.
+    public Operation<AddResult> Add(decimal by, TimeSpan timeToLive, string? column = null) =>
+        Addition(by, column, timeToLive);
+
+    internal Operation<AddResult> Addition(decimal by, string? column, TimeSpan? timeToLive)
     {
         var write = new Action<Utf8JsonWriter>(Write);
         return new(
@@ -167,6 +178,11 @@ public readonly record struct RowAddress
             {
                 write(writer);
                 writer.WriteNumber("by", by);
+                if (timeToLive is { } time && time != Timeout.InfiniteTimeSpan)
+                {
+                    writer.WriteString("ttl", WireNames.Of(time));
+                }
+
                 if (column is not null)
                 {
                     writer.WriteString("column", column);

@@ -30,6 +30,22 @@ public sealed class ClientInServiceTests : NodeTests
     }
 
     [Fact]
+    public async Task Addition_sets_the_expiry_only_of_a_new_counter()
+    {
+        FinishUpgrade();
+        await Client.AddAsync("a", 1, new() { TimeToLive = Hour }, Cancellation);
+        await Client.AddAsync("a", 1, new() { TimeToLive = 9 * Hour }, Cancellation);
+        await Client.Transaction().Then(RowAddress.Kv("b").Add(2, Hour)).CommitAsync(null, Cancellation);
+
+        foreach (var key in "ab")
+        {
+            var row = (await Client.GetAsync($"{key}", cancellation: Cancellation)).Row!;
+            Assert.Equal("2", row.Text);
+            Assert.InRange(row.TimeLeft.GetValueOrDefault(), TimeSpan.FromMilliseconds(1), Hour);
+        }
+    }
+
+    [Fact]
     public async Task Update_keeps_the_lease_and_the_columns_that_it_does_not_know()
     {
         await Client.Tables.DefineAsync("users", new TableDefinition(), cancellation: Cancellation);

@@ -20,8 +20,14 @@ public sealed class SampleServiceTests
         using var client = new RaftClusterClient(
             new RaftClusterOptions { Endpoints = [.. cluster.Endpoints], Patience = options.Timeout }
         );
-        using var service = new Service(cluster.ConnectionString);
+        var cookies = new CookieContainer();
+        using var service = new Service(cluster.ConnectionString, cookies);
+        using var other = new Service(cluster.ConnectionString, cookies);
         await service.ShowsAsync("/", "Hello");
+        await service.SendAsync(HttpMethod.Post, "/login/ada");
+        await other.ShowsAsync("/me", "ada");
+        await service.SendAsync(HttpMethod.Put, "/products/1?name=tea");
+        await other.SendAsync(HttpMethod.Put, "/products/1/price?amount=12&currency=EUR");
         await service.SendAsync(HttpMethod.Put, "/carts/ada?items=tea");
         await service.SendAsync(HttpMethod.Put, "/carts/ben?items=jam");
         await service.SendAsync(HttpMethod.Delete, "/carts/ben");
@@ -40,6 +46,14 @@ public sealed class SampleServiceTests
             "the report",
             async () =>
                 (await client.GetAsync("shop/report", cancellation: Cancellation)).Row?.Text.Split(' ')[0] == "12"
+        );
+        using var later = new Service(cluster.ConnectionString, cookies);
+        await later.ShowsAsync("/me", "ada");
+        await other.SendAsync(HttpMethod.Post, "/login/ben");
+        await service.ShowsAsync("/me", "ben");
+        Assert.Equal(
+            """{"name":"tea","price":{"amount":12,"currency":"EUR"}}""",
+            (await client.Table("products").GetAsync("1", cancellation: Cancellation)).Row?.Text
         );
         await killed.RestartAsync(Cancellation);
         Assert.Equal("tea", await service.SendAsync(HttpMethod.Get, "/carts/ada"));
@@ -70,7 +84,7 @@ public sealed class SampleServiceTests
         private readonly HttpClient _http;
         private readonly Process _process;
 
-        internal Service(string connectionString)
+        internal Service(string connectionString, CookieContainer cookies)
         {
             var url = $"http://127.0.0.1:{FreePorts.Find(1)[0]}";
             var built = Path.GetRelativePath(Path.Combine(Repository.Root, "tests/EndToEnd"), AppContext.BaseDirectory);
@@ -88,12 +102,13 @@ public sealed class SampleServiceTests
                 {
                     WorkingDirectory = folder,
                     RedirectStandardOutput = true,
-                    Environment = { ["XDG_DATA_HOME"] = _home.FullName },
+                    // The instances must not share keys through a home directory.
+                    Environment = { ["HOME"] = _home.FullName, ["XDG_DATA_HOME"] = _home.FullName },
                 }
             )!;
             _process.OutputDataReceived += (_, line) => _log.Enqueue(line.Data);
             _process.BeginOutputReadLine();
-            _http = new HttpClient(new SocketsHttpHandler { UseProxy = false })
+            _http = new HttpClient(new SocketsHttpHandler { UseProxy = false, CookieContainer = cookies })
             {
                 BaseAddress = new Uri(url),
                 Timeout = Timeout.InfiniteTimeSpan,

@@ -50,6 +50,7 @@ public sealed class ArrowTests
             { "src/Replica/RaftCluster.Replica.csproj", ["RaftCluster.Client"] },
             { "src/Integrations/Caching/RaftCluster.Extensions.Caching.csproj", ["RaftCluster.Client"] },
             { "src/Integrations/Configuration/RaftCluster.Extensions.Configuration.csproj", ["RaftCluster.Client"] },
+            { "src/Integrations/DataProtection/RaftCluster.AspNetCore.DataProtection.csproj", ["RaftCluster.Client"] },
             { "src/Integrations/Locks/DistributedLock.RaftCluster.csproj", ["RaftCluster.Client"] },
             { "src/Integrations/Testing/RaftCluster.Testing.csproj", ["RaftCluster.Client"] },
             { "bench/RaftCluster.Bench.csproj", [] },

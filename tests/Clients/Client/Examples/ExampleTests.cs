@@ -16,6 +16,7 @@ public sealed partial class ExampleTests
         "docs/develop/sessions.md",
         "src/Integrations/Caching/README.md",
         "src/Integrations/Configuration/README.md",
+        "src/Integrations/DataProtection/README.md",
         "src/Integrations/Locks/README.md",
         "src/Integrations/Testing/README.md",
     ];

@@ -1,5 +1,6 @@
 using Medallion.Threading;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -20,6 +21,13 @@ internal static class ServiceExamples
         builder.Services.AddRaftClusterLocks();                 // DistributedLock.RaftCluster
         builder.Services.AddHostedService<Cleaner>();           // runs on one instance at a time
         builder.Services.AddHealthChecks().AddRaftCluster();
+        #endregion
+    }
+
+    internal static void Keys(WebApplicationBuilder builder)
+    {
+        #region keys
+        builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToRaftCluster("secrets/shop");
         #endregion
     }
 
@@ -74,6 +82,13 @@ internal static class ServiceExamples
         var killed = await cluster.KillLeaderAsync();
         Console.WriteLine((await cluster.Client.GetAsync("greeting")).Row?.Text);
         await killed.RestartAsync();
+        #endregion
+    }
+
+    internal static async Task PatchAsync(TableClient<User> users, InsertResult made)
+    {
+        #region patch
+        await users.PatchAsync(made.Key, p => p.Set(x => x.Name, "Ada L.").Set(x => x.Logins, 0));
         #endregion
     }
 

@@ -60,6 +60,17 @@ internal static class TableExamples
         #endregion
     }
 
+    internal static async Task CorrectAsync(RaftClusterClient client, TableClient<Order> orders, string key)
+    {
+        #region tablepatch
+        await orders.PatchAsync(key, p => p.Set(x => x.Total, 10));
+        await client.Transaction()
+            .If(RowAddress.In("customers", "ben").Exists())
+            .Then(orders.PatchOperation(key, p => p.Set(x => x.Customer, "ben")))
+            .CommitAsync();
+        #endregion
+    }
+
     internal static async Task<(RangePage<Order>, long)> NewestAsync(
         TableClient<Order> orders, string id, DateTimeOffset since, string? after)
     {

@@ -1,0 +1,59 @@
+using System.Linq.Expressions;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftCluster.Client;
+
+/// <summary>Names the changes of a patch. The node applies them atomically, and changes nothing else.</summary>
+/// <remarks>
+/// A path consists of properties, list indexes and dictionary keys, as in <c>x => x.Lines[0].Count</c>. Cast to reach a
+/// property of a derived type. A later change overrides an earlier one, and a removal does not shift the indexes of
+/// the other changes.
+/// </remarks>
+/// <typeparam name="T">The type of the row.</typeparam>
+public sealed class PatchBuilder<T>
+{
+    private readonly JsonTypeInfo<T> _type;
+    private readonly List<string> _steps = [];
+
+    internal PatchBuilder(JsonTypeInfo<T> type) => _type = TypedJson.Explicit(type);
+
+    /// <summary>Replaces the whole value at a path. Missing parent objects are created; a list element must exist.</summary>
+    /// <param name="path">The path, such as <c>x => x.Price</c>.</param>
+    /// <param name="value">The new value. Nulls and defaults are stored, even if the serializer would omit them.</param>
+    /// <exception cref="ArgumentException">The path is not part of the row's JSON, or has another type.</exception>
+    public PatchBuilder<T> Set<TValue>(Expression<Func<T, TValue>> path, TValue value)
+    {
+        var target = new PatchPath(path, _type);
+        return Add(
+            new()
+            {
+                ["op"] = "set",
+                ["path"] = target.Segments,
+                ["value"] = JsonNode.Parse(target.Serialize(value)),
+            }
+        );
+    }
+
+    /// <summary>
+    /// Removes a property, list element or dictionary entry, if it exists. A declared column becomes null.
+    /// </summary>
+    /// <param name="path">The path, such as <c>x => x.Notes["gift"]</c>.</param>
+    /// <exception cref="ArgumentException">The path is not part of the row's JSON.</exception>
+    public PatchBuilder<T> Remove<TValue>(Expression<Func<T, TValue>> path) =>
+        Add(new() { ["op"] = "remove", ["path"] = new PatchPath(path, _type).Segments });
+
+    internal byte[] Build(Action<PatchBuilder<T>> changes)
+    {
+        ArgumentNullException.ThrowIfNull(changes);
+        changes(this);
+        return Encoding.UTF8.GetBytes(_steps.Count == 0 ? "{}" : $"[{string.Join(',', _steps)}]");
+    }
+
+    private PatchBuilder<T> Add(JsonObject step)
+    {
+        _steps.Add(step.ToJsonString());
+        return this;
+    }
+}

@@ -1,0 +1,156 @@
+using System.Linq.Expressions;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftCluster.Client;
+
+/// <summary>Translates an expression such as <c>x => x.Lines[0].Count</c> to the row's JSON, without generating code.</summary>
+internal sealed class PatchPath
+{
+    private readonly LambdaExpression _path;
+    private readonly JsonSerializerOptions _options;
+
+    // These describe the place that the segments lead to.
+    private JsonShape _shape;
+    private Type _declared;
+    private JsonConverter? _converter;
+    private JsonNumberHandling? _numbers;
+
+    internal PatchPath(LambdaExpression path, JsonTypeInfo row)
+    {
+        ArgumentNullException.ThrowIfNull(path);
+        (_path, _options, _shape, _declared) = (path, row.Options, new(row), row.Type);
+        Follow(path.Body);
+        if (Segments.Count == 0)
+        {
+            throw Invalid("it names no column");
+        }
+    }
+
+    internal JsonArray Segments { get; } = [];
+
+    /// <summary>Serializes a value as it would be at this place in a whole row.</summary>
+    internal byte[] Serialize<TValue>(TValue value)
+    {
+        var fits = value is null
+            ? !_declared.IsValueType || Nullable.GetUnderlyingType(_declared) is not null
+            : _declared.IsInstanceOfType(value);
+        if (!fits)
+        {
+            throw Invalid($"the value must be of type {_declared.Name}");
+        }
+
+        if (
+            (_converter is JsonConverterFactory factory ? factory.CreateConverter(_declared, _options) : _converter) is
+            { } converter
+        )
+        {
+            return JsonSerializer.SerializeToUtf8Bytes(
+                value,
+                JsonMetadataServices.CreateValueInfo<TValue>(_options, converter)
+            );
+        }
+
+        // A property's number handling applies to numbers and their collections, but not inside objects.
+        var options =
+            _numbers is { } numbers && (_shape.Element.Type ?? _shape.Type)?.Kind is JsonTypeInfoKind.None
+                ? new JsonSerializerOptions(_options) { NumberHandling = numbers }
+                : _options;
+        return JsonSerializer.SerializeToUtf8Bytes(value, options.GetTypeInfo(_declared));
+    }
+
+    private void Follow(Expression? step)
+    {
+        switch (step)
+        {
+            case ParameterExpression:
+                break;
+            case UnaryExpression { NodeType: ExpressionType.Convert or ExpressionType.TypeAs } cast:
+                Follow(cast.Operand);
+                _shape = cast.Type.IsAssignableFrom(cast.Operand.Type) ? _shape : _shape.Of(cast.Type);
+                break;
+            case MemberExpression { Member.Name: "Value", Expression: { } owner }
+                when Nullable.GetUnderlyingType(owner.Type) is not null:
+                Follow(owner);
+                break;
+            case MemberExpression member:
+                Follow(member.Expression);
+                EnterProperty(member.Member.Name);
+                break;
+            case BinaryExpression { NodeType: ExpressionType.ArrayIndex } element:
+                Follow(element.Left);
+                EnterElement(Evaluate(element.Right));
+                break;
+            case MethodCallExpression { Method.Name: "get_Item", Arguments: [var key] } indexer:
+                Follow(indexer.Object);
+                EnterElement(Evaluate(key));
+                break;
+            default:
+                throw Invalid("only the row's properties, list indexes and dictionary keys are allowed");
+        }
+    }
+
+    private void EnterProperty(string name)
+    {
+        var property =
+            _shape.Type?.Properties.FirstOrDefault(one =>
+                one is { Get: not null, IsExtensionData: false, AttributeProvider: System.Reflection.MemberInfo member }
+                && member.Name == name
+            ) ?? throw Invalid($"{name} is not serialized as a field of its own");
+        Segments.Add((JsonNode)property.Name);
+        (_declared, _converter) = (property.PropertyType, property.CustomConverter);
+        _numbers = property.NumberHandling ?? _shape.Type!.NumberHandling;
+        _shape = _converter is null ? _shape.Of(_declared) : default;
+    }
+
+    private void EnterElement(object? key)
+    {
+        Segments.Add(
+            (_shape.Type?.Kind, key) switch
+            {
+                (JsonTypeInfoKind.Enumerable, int index and >= 0) => (JsonNode)index,
+                (JsonTypeInfoKind.Dictionary, not null) => (JsonNode)NameOf(key),
+                _ => throw Invalid($"'{key}' is not an index of a JSON array or a key of a dictionary"),
+            }
+        );
+        (_declared, _shape) = (_shape.Type!.ElementType!, _shape.Element);
+    }
+
+    private string NameOf(object key)
+    {
+        var json = key is string ? null : JsonSerializer.SerializeToNode(key, _options.GetTypeInfo(key.GetType()));
+        return key switch
+        {
+            // As a key, an enum is written by its name, even where its values are written as numbers.
+            string or Enum => ByPolicy(
+                json?.GetValueKind() is JsonValueKind.String ? json.ToString() : key.ToString()!
+            ),
+            int or long or short or byte or uint or ulong or Guid or DateOnly or DateTime or DateTimeOffset =>
+                json!.ToString(),
+            _ => throw Invalid($"keys of type {key.GetType().Name} are not supported, so set the whole dictionary"),
+        };
+
+        string ByPolicy(string name) => _options.DictionaryKeyPolicy?.ConvertName(name) ?? name;
+    }
+
+    private object? Evaluate(Expression key)
+    {
+        try
+        {
+            return key is ConstantExpression constant
+                ? constant.Value
+                : Expression
+                    .Lambda<Func<object?>>(Expression.Convert(key, typeof(object)))
+                    .Compile(preferInterpretation: true)();
+        }
+        catch (InvalidOperationException failed)
+        {
+            throw Invalid("an index or key must be computable without the row", failed);
+        }
+    }
+
+    private ArgumentException Invalid(string reason, Exception? cause = null) =>
+        new($"The path {_path} can't be patched: {reason}.", cause);
+}

@@ -1,0 +1,207 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftCluster.Client;
+
+/// <summary>
+/// One typed read-modify-write. It carries the change over to the stored JSON, reads the result back as the type, and
+/// writes out every value that would otherwise come back different.
+/// </summary>
+internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Func<T?, T?> change, bool mayDecline)
+{
+    // The columns that neither the stored row nor the caller's change has. The table may lack them or forbid a null.
+    private List<string> _optional = [];
+    private JsonObject _row = [];
+
+    // Whether the node may fill in a column, so that only a read tells what was stored.
+    private bool _takesDefault;
+
+    internal async Task<Row<T>?> RunAsync(string key, WriteOptions? options, CancellationToken cancellation)
+    {
+        options ??= WriteOptions.Default;
+        var written = await RowUpdate.TryAsync(
+            rows.GetAsync,
+            PutAsync,
+            key,
+            read => Compute(read, options),
+            options,
+            cancellation
+        );
+        if (written is null)
+        {
+            return null;
+        }
+
+        var stored = _takesDefault ? await ReadBackAsync(written, options, cancellation) : null;
+        return (written with { Value = stored?.Value ?? MergePatch.Bytes(_row) }).Typed(type);
+    }
+
+    /// <summary>Adds to a stored value what it needs to be read as the wanted one.</summary>
+    /// <param name="stored">The JSON to store.</param>
+    /// <param name="wanted">The caller's value, with its nulls and defaults.</param>
+    /// <param name="found">How the type reads the JSON so far; null if it can't.</param>
+    /// <param name="required">The fields to store even if the type does not need them, so that filters see them.</param>
+    /// <param name="shape">The value's type.</param>
+    private static void Complete(
+        JsonNode? stored,
+        JsonNode? wanted,
+        JsonNode? found,
+        JsonNode? required,
+        JsonShape shape
+    )
+    {
+        if (
+            (stored, wanted) is (JsonArray list, JsonArray elements)
+            && list.Count == elements.Count
+            && !JsonNode.DeepEquals(wanted, found)
+        )
+        {
+            foreach (var (at, element) in elements.Index())
+            {
+                Complete(
+                    list[at],
+                    element,
+                    (found as JsonArray)?.ElementAtOrDefault(at),
+                    required: null,
+                    shape.Element
+                );
+            }
+        }
+
+        if ((stored, wanted) is not (JsonObject target, JsonObject fields))
+        {
+            return;
+        }
+
+        foreach (var (name, value) in fields)
+        {
+            var (read, needed) = ((found as JsonObject)?[name], (required as JsonObject)?[name]);
+            var storedName = shape.NameIn(target, name);
+            if (
+                storedName is not null
+                && (target[storedName], value) is (JsonObject, JsonObject) or (JsonArray, JsonArray)
+            )
+            {
+                Complete(target[storedName], value, read, needed, shape.Field(fields, name));
+            }
+            else if (
+                (found is null || !JsonNode.DeepEquals(read, value) || (storedName is null && needed is not null))
+                && shape.Property(fields, name) is not null
+            )
+            {
+                target[storedName ?? name] = value?.DeepClone();
+            }
+        }
+    }
+
+    private ReadOnlyMemory<byte>? Compute(Row? read, WriteOptions options)
+    {
+        // The change may modify the value in place, so serialize it first.
+        var value = read is null ? default : read.As(type);
+        var before = read is null ? [] : RowUpdate.Columns(value!, type);
+        var changed = change(value);
+        if (changed is null && mayDecline)
+        {
+            return null;
+        }
+
+        var json = JsonSerializer.SerializeToUtf8Bytes(changed!, type);
+        if (JsonNode.Parse(json) is not JsonObject after)
+        {
+            // The node rejects it.
+            _optional = [];
+            return read is null
+                ? json
+                : throw new JsonException("A row of a table is a JSON object. To write nothing, use TryUpdateAsync.");
+        }
+
+        if (mayDecline && read is not null && JsonNode.DeepEquals(before, after))
+        {
+            return null;
+        }
+
+        var shape = new JsonShape(type);
+        var stored = read is null ? [] : JsonNode.Parse(read.Value.Span)!.AsObject();
+        var wanted = TypedJson.Columns(changed!, type, before);
+        _row = RowOverlay.Apply(stored, before, after, shape, options.ProtectUnknownFields);
+        var omitted = wanted
+            .Select(static column => column.Key)
+            .Where(name => shape.NameIn(_row, name) is null && shape.Property(wanted, name) is not null)
+            .ToList();
+        _optional = omitted.FindAll(name =>
+            shape.NameIn(stored, name) is null && JsonNode.DeepEquals(before[name], after[name])
+        );
+
+        // The node fills an omitted column with its default. It has none for a field that an existing row lacks.
+        foreach (
+            var name in omitted.Where(name => read is null || wanted[name] is not null || !_optional.Contains(name))
+        )
+        {
+            _row[shape.NameIn(stored, name) ?? name] = wanted[name]?.DeepClone();
+        }
+
+        Complete(_row, wanted, AsRead(before), after, shape);
+        _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
+        return MergePatch.Bytes(_row);
+    }
+
+    private JsonObject? AsRead(JsonObject before)
+    {
+        try
+        {
+            return TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(_row), type)!, type, before);
+        }
+        catch (JsonException)
+        {
+            // The type requires a field that its serializer omits.
+            return null;
+        }
+    }
+
+    private async Task<PutResult> PutAsync(
+        string key,
+        ReadOnlyMemory<byte> json,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
+    {
+        while (true)
+        {
+            try
+            {
+                return await rows.PutAsync(key, json, options, cancellation);
+            }
+            catch (RaftClusterException rejected)
+                when (rejected.Problem is { Status: 400, Field: { } name } && _optional.Contains(name))
+            {
+                _ = _optional.Remove(name);
+                _ = _row.Remove(name);
+                _takesDefault |= options?.When == Precondition.Absent;
+                json = MergePatch.Bytes(_row);
+            }
+        }
+    }
+
+    private async Task<Row?> ReadBackAsync(Row written, WriteOptions options, CancellationToken cancellation)
+    {
+        try
+        {
+            return (
+                await rows.GetAsync(
+                    written.Key,
+                    RowUpdate.ReadBefore(options) with
+                    {
+                        Revision = written.Revision,
+                    },
+                    cancellation
+                )
+            ).Row;
+        }
+        catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException)
+        {
+            // The write has succeeded, so the call must not fail.
+            return null;
+        }
+    }
+}

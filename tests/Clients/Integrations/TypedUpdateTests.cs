@@ -1,0 +1,197 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using RaftCluster.Client;
+
+namespace RaftCluster.Tests.Integrations;
+
+/// <summary>A newer version of the type has written the fields called "new".</summary>
+public sealed class TypedUpdateTests : AccountTests
+{
+    private const string Stored =
+        "{'payment':{'amount':5,'new':1},'new':2,'lines':[{'sku':'a','at':'2027-01-01T10:00:00.120Z','new':'a'},"
+        + "{'sku':'b','count':2,'new':'b'},{'sku':'c','new':'c'}]}";
+
+    private static readonly TableDefinition _withDefaults = new()
+    {
+        Columns =
+        [
+            new Column("active", ColumnType.Boolean).WithDefault("true"),
+            new Column("credits", ColumnType.Text).WithDefault("\"100\""),
+            new Column("plan", ColumnType.Text).OrNull().WithDefault("\"trial\""),
+            new Column("state", ColumnType.Text).WithDefault("\"Running\""),
+            new Column("payment", ColumnType.Object).OrNull().WithDefault("{}"),
+            new Column("lines", ColumnType.Array),
+            new Column("notes", ColumnType.Object).OrNull().WithDefault("{}"),
+            new Column("new", ColumnType.Number).WithDefault("2"),
+        ],
+    };
+
+    private static readonly Action<Account>[] _changes =
+    [
+        one => one.Active = !one.Active,
+        one => one.Credits = one.Credits == 0 ? 7 : 0,
+        one => one.Plan = one.Plan is null ? "gold" : null,
+        one => one.Stage = one.Stage == Stage.Open ? Stage.Running : Stage.Open,
+        one => one.Payment = null,
+        one => one.Payment = one.Payment is Card ? new Payment(0) : new Card(0) { Brand = null },
+        one => one.Notes = one.Notes is null ? new() { ["a"] = null } : null,
+        one => one.Lines.Insert(0, new("added", default) { Count = 0 }),
+        one => one.Lines.RemoveAll(line => line.Sku == "b"),
+        one => one.Lines.Reverse(),
+    ];
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Random_updates_store_what_they_return_and_keep_the_rest(bool hasColumns)
+    {
+        var random = new Random(1);
+        JsonSerializerOptions[] settings =
+        [
+            AccountJson.Default.Options,
+            JsonSerializerOptions.Web,
+            new(JsonSerializerOptions.Web) { DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault },
+            new()
+            {
+                PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower,
+                DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+                RespectNullableAnnotations = true,
+            },
+        ];
+        for (var round = 0; round < 24; round++)
+        {
+            var accounts = Client.Table("t", TypeOf<Account>(settings[round % settings.Length]));
+            await StoreAsync(Stored, hasColumns ? _withDefaults : null);
+            foreach (var key in new[] { "1", "1", $"absent{round}" })
+            {
+                var meant = "";
+                var returned = await accounts.UpdateAsync(
+                    key,
+                    account =>
+                    {
+                        account ??= new();
+                        Array.ForEach(random.GetItems(_changes, random.Next(6)), change => change(account));
+                        meant = JsonSerializer.Serialize(account);
+                        return account;
+                    },
+                    null,
+                    Cancellation
+                );
+
+                var stored = (await StoredAsync(key)).Replace('\'', '"');
+                Assert.Equal(meant, JsonSerializer.Serialize(returned.Value));
+                Assert.Equal(
+                    meant,
+                    JsonSerializer.Serialize(JsonSerializer.Deserialize<Account>(stored, JsonSerializerOptions.Web))
+                );
+                var row = JsonNode.Parse(stored)!;
+                Assert.Equal($"{returned.Value.Stage}", (string?)row["state"]);
+                Assert.Equal(key == "1" || hasColumns ? 2 : null, (int?)row["new"]);
+                Assert.Null(row["secret"]);
+                Assert.All(
+                    row["lines"]!.AsArray(),
+                    line => Assert.Equal((string?)line!["sku"], (string?)line["new"] ?? "added")
+                );
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Newer_type_updates_a_table_that_lacks_its_columns()
+    {
+        await StoreAsync("{}", new() { Columns = [new Column("plan", ColumnType.Text).WithDefault("\"trial\"")] });
+
+        await Accounts.UpdateAsync("1", one => one! with { Plan = "gold" }, null, Cancellation);
+        var created = await Accounts.UpdateAsync("2", _ => new() { Active = false, Lines = null! }, null, Cancellation);
+        await Assert.ThrowsAsync<RaftClusterException>(() =>
+            Accounts.UpdateAsync("1", one => one! with { Credits = 1 }, null, Cancellation)
+        );
+        await Assert.ThrowsAsync<RaftClusterException>(() =>
+            Accounts.UpdateAsync("1", one => one! with { Active = false }, null, Cancellation)
+        );
+        await Assert.ThrowsAsync<RaftClusterException>(() =>
+            Accounts.UpdateAsync("1", one => one! with { Plan = null }, null, Cancellation)
+        );
+
+        Assert.Equal(("{'plan':'gold'}", "trial"), (await StoredAsync(), created.Value.Plan));
+    }
+
+    [Fact]
+    public async Task Protected_update_rejects_only_the_loss_of_an_unknown_field()
+    {
+        await StoreAsync(Stored);
+
+        var rejected = await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            UpdateAsync(lines => [lines[0], lines[1] with { Count = 3 }, lines[2]])
+        );
+        Assert.Contains("$.lines[1].new", rejected.Message, StringComparison.Ordinal);
+        Assert.Equal(Stored, await StoredAsync());
+
+        await UpdateAsync(lines => [lines[0]]);
+        await UpdateAsync(lines => [lines[0], new("d", default) { Count = 0 }]);
+        Assert.Equal(3, (await UpdateAsync(lines => [lines[0], lines[1] with { Count = 3 }])).Value.Lines[1].Count);
+
+        Task<Row<Account>> UpdateAsync(Func<List<Line>, List<Line>> change) =>
+            Accounts.UpdateAsync(
+                "1",
+                one => one! with { Lines = change(one.Lines) },
+                new() { ProtectUnknownFields = true },
+                Cancellation
+            );
+    }
+
+    [Fact]
+    public async Task Declined_update_writes_nothing()
+    {
+        await StoreAsync(Stored);
+
+        Assert.Null(await Accounts.TryUpdateAsync("1", _ => null, null, Cancellation));
+        Assert.Null(await Accounts.TryUpdateAsync("1", one => one, null, Cancellation));
+        Assert.Null(await Accounts.TryUpdateAsync("absent", one => one, null, Cancellation));
+
+        Assert.Equal(
+            2,
+            (await Accounts.TryUpdateAsync("1", one => one! with { Active = false }, null, Cancellation))?.Version
+        );
+    }
+
+    [Theory]
+    [InlineData(false, "{'$type':'card','amount':5,'new':1,'brand':'visa'}")]
+    [InlineData(true, "{'amount':5,'new':1,'$type':'card','brand':'visa'}")]
+    public async Task Patch_from_a_copy_stores_false_and_a_derived_type(bool hasKey, string payment)
+    {
+        await StoreAsync(Stored, _withDefaults);
+        var row = (await Accounts.GetAsync("1", null, Cancellation)).Row!;
+        var options = hasKey ? new WriteOptions { Idempotency = Idempotency.Key("once") } : null;
+
+        await Accounts.PatchAsync(
+            row,
+            row.Value with
+            {
+                Active = false,
+                Plan = null,
+                Payment = new Card(5),
+            },
+            options,
+            Cancellation
+        );
+
+        var stored = (await Accounts.GetAsync("1", null, Cancellation)).Row!.Value;
+        Assert.True(stored is { Active: false, Plan: null, Payment: Card });
+        Assert.Contains(payment, await StoredAsync(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task List_names_the_row_that_it_can_not_read()
+    {
+        await StoreAsync("{'active':3}");
+
+        var failed = await Assert.ThrowsAsync<JsonException>(() =>
+            Accounts.ListPageAsync(new(), cancellation: Cancellation)
+        );
+
+        Assert.EndsWith("key is '1'.", failed.Message, StringComparison.Ordinal);
+        Assert.Equal("$.active", failed.Path);
+    }
+}
