@@ -83,7 +83,7 @@ internal readonly struct ForwardAttempt : IDisposable
         _watch?.Dispose();
     }
 
-    /// <summary>A leader that has not reported its time may be ahead by any amount, and must still get writes.</summary>
+    /// <summary>A leader whose time is unknown may be ahead by any amount, and must still get writes.</summary>
     private static TimeSpan GuessClockLead(int declines, TimeSpan left) =>
         declines switch
         {
