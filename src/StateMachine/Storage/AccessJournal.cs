@@ -68,7 +68,7 @@ public sealed class AccessJournal
     internal bool TryRecord(in AppliedPosition position, IReadOnlyList<Operation> changes)
     {
         var isReplayed = IsAhead(LastAtStart, position with { Index = position.Index - 1 });
-        if (isReplayed || changes.Count == 0)
+        if (isReplayed)
         {
             return true;
         }

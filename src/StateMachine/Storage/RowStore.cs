@@ -223,7 +223,7 @@ public sealed partial class RowStore : IStateMachine
             }
 
             _instance.Commit(after);
-            _instance.PersistAccessChanges(after);
+            _instance.PersistAccessChanges(after, IsAccessJournalReadAt);
 
             // Raise the index before the view, so that no reader sees changed tokens and still trusts cached ones.
             if (_instance.Application.AccessChanges.Count > 0)

@@ -125,9 +125,12 @@ internal sealed class StoreInstance : IDisposable
     /// Makes a change of a token or of a leaderless table durable, before it becomes visible. After a crash a node
     /// serves some requests without a leader, and could otherwise accept a revoked token, or serve a dropped table.
     /// </summary>
-    public void PersistAccessChanges(in AppliedPosition position)
+    public void PersistAccessChanges(in AppliedPosition position, Func<long, bool> isJournalReadAt)
     {
-        _hasUnjournaledChanges |= !Access.TryRecord(position, Application.AccessChanges);
+        if (Application.AccessChanges is [_, ..] changes)
+        {
+            _hasUnjournaledChanges |= !Access.TryRecord(position, changes) || !isJournalReadAt(position.Index);
+        }
 
         // Leaderless rows outlive a lost log, so their definitions must be in the rows on disk.
         var needsFlush = _hasUnjournaledChanges || Application.LeaderlessChanges != _leaderlessChangesAtFlush;

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Platform.Security;
@@ -32,6 +33,16 @@ public sealed class CrashedRevocationTests : IDisposable
             Assert.Equal("new", await AcceptedAsync(storage));
             storage.Rows.Abandon();
         }
+    }
+
+    [Fact]
+    public async Task Revocation_needs_no_journal_while_a_rollback_is_possible()
+    {
+        await CrashAsync(stateVersion: EntryFormats.OfAccessJournal - 1);
+        Array.ForEach(Directory.GetFiles(Data, "access.journal", SearchOption.AllDirectories), File.Delete);
+        await using var storage = await OpenAsync();
+
+        Assert.Equal("new", await AcceptedAsync(storage));
     }
 
     [Fact]
@@ -100,7 +111,7 @@ public sealed class CrashedRevocationTests : IDisposable
 
     private Task<NodeStorage> OpenAsync() => NodeStorage.OpenAsync(Data, LostCluster.Members, segmentBytes: 1 << 16);
 
-    private async Task<byte[][]> CrashAsync()
+    private async Task<byte[][]> CrashAsync(int stateVersion = EntryFormats.OfAccessJournal)
     {
         Operation[] changes =
         [
@@ -110,12 +121,14 @@ public sealed class CrashedRevocationTests : IDisposable
             Create("old"),
         ];
         var entries = Array.ConvertAll(changes, one => EntryOf(1, EntryCodec.EncodeTransaction(Transaction.Of(one))));
+        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(stateVersion);
         await LostCluster.MakeAsync(Data, "n1", term: 1, entries: 0);
         await using (var storage = await OpenAsync())
         {
             storage.Folders.EndRebuild();
             Array.ForEach(entries, entry => storage.Log.Append(1, LogEntryKind.Command, entry));
             Assert.True(await storage.Log.SyncAsync(entries.Length));
+            storage.Configurations.StoreCommitted(new ConfigurationAt(Index: 1, Term: 1, members));
             RowReplay.Apply(storage.Rows, storage.Log, last: 1);
             storage.Rows.Flush();
             RowReplay.Apply(storage.Rows, storage.Log, last: 3);
