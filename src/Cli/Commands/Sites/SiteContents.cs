@@ -77,10 +77,12 @@ internal sealed record SiteContents(
         };
 
         async Task<IReadOnlyList<ListedLock>> ListGuardingLocksAsync() =>
-            await client
-                .Locks.ListAsync(cancellation: stop)
-                .Where(static one => one.Guard is { Count: > 0 })
-                .ToListAsync(stop);
+            [
+                .. await client
+                    .Locks.ListAsync(cancellation: stop)
+                    .Where(static one => one.Guard is { Count: > 0 })
+                    .ToListAsync(stop),
+            ];
     }
 
     /// <summary>An earlier release lacks some lists, and a table may just have been dropped.</summary>

@@ -135,10 +135,10 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     private static long RevisionOfFence(IStateMachine store, long fence)
     {
         using var view = store.Read();
-        var offset = Notes.IdOffsetOf(view);
 
-        // A failover sets an offset too, which is below the revision if a restore has raised that.
-        return fence > offset && fence > view.Position.Revision + (offset / 2) ? fence - offset : fence;
+        // Clients start one above their fence.
+        var offset = Notes.OffsetOfId(view, fence - 1);
+        return fence > offset ? fence - offset : fence;
     }
 
     /// <summary>Acquires a slot for a reader, which <see cref="ChangeHub.Leave"/> releases.</summary>
