@@ -133,8 +133,8 @@ public sealed record WriteOptions
     public bool IsImport { get; init; }
 
     /// <summary>
-    /// For a typed <c>UpdateAsync</c> or <c>TryUpdateAsync</c>: whether to throw <see cref="InvalidOperationException"/>
-    /// instead of replacing a list element that has JSON fields which its type lacks.
+    /// For a typed <c>UpdateAsync</c> or <c>TryUpdateAsync</c>: whether to throw instead of replacing a list element
+    /// that has JSON fields which its type lacks. The exception is <see cref="InvalidOperationException"/>.
     /// </summary>
     public bool ProtectUnknownFields { get; init; }
 

@@ -4,7 +4,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>What the serializer knows of one place in a row. Inside a custom converter's JSON it knows nothing.</summary>
+/// <summary>What the serializer knows of one place in a row: nothing below a custom converter.</summary>
 internal readonly record struct JsonShape(JsonTypeInfo? Type)
 {
     /// <summary>The shape of a list's elements, or of a dictionary's values.</summary>

@@ -19,9 +19,9 @@ public sealed class PatchBuilder<T>
 
     internal PatchBuilder(JsonTypeInfo<T> type) => _type = TypedJson.Explicit(type);
 
-    /// <summary>Replaces the whole value at a path. Missing parent objects are created; a list element must exist.</summary>
+    /// <summary>Replaces the whole value at a path. It creates parent objects, but no list elements.</summary>
     /// <param name="path">The path, such as <c>x => x.Price</c>.</param>
-    /// <param name="value">The new value. Nulls and defaults are stored, even if the serializer would omit them.</param>
+    /// <param name="value">The new value. Nulls and defaults are stored, even if the serializer omits them.</param>
     /// <exception cref="ArgumentException">The path is not part of the row's JSON, or has another type.</exception>
     public PatchBuilder<T> Set<TValue>(Expression<Func<T, TValue>> path, TValue value)
     {

@@ -6,7 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>Translates an expression such as <c>x => x.Lines[0].Count</c> to the row's JSON, without generating code.</summary>
+/// <summary>Translates an expression such as <c>x => x.Lines[0].Count</c> to a JSON path. It emits no code.</summary>
 internal sealed class PatchPath
 {
     private readonly LambdaExpression _path;

@@ -9,7 +9,7 @@ namespace RaftCluster.Client;
 internal static class RowOverlay
 {
     /// <summary>Returns a copy of <paramref name="stored"/> with the difference of the other two.</summary>
-    /// <remarks>With <paramref name="protects"/>, it enforces <see cref="WriteOptions.ProtectUnknownFields"/>.</remarks>
+    /// <remarks><paramref name="protects"/> enforces <see cref="WriteOptions.ProtectUnknownFields"/>.</remarks>
     internal static JsonObject Apply(
         JsonObject stored,
         JsonObject before,

@@ -68,7 +68,7 @@ internal static class TypedJson
         return columns;
     }
 
-    /// <summary>Serializes a row as the caller's settings do, but keeps what has changed to null or a default.</summary>
+    /// <summary>Serializes a row as usual, but keeps what has changed to null or a default.</summary>
     internal static JsonObject Changed<T>(T value, JsonTypeInfo<T> type, JsonObject before)
     {
         var after = MergePatch.Object(value, type);

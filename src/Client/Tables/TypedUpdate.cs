@@ -41,7 +41,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
     /// <param name="stored">The JSON to store.</param>
     /// <param name="wanted">The caller's value, with its nulls and defaults.</param>
     /// <param name="found">How the type reads the JSON so far; null if it can't.</param>
-    /// <param name="required">The fields to store even if the type does not need them, so that filters see them.</param>
+    /// <param name="required">The fields to store in any case, so that filters see them.</param>
     /// <param name="shape">The value's type.</param>
     private static void Complete(
         JsonNode? stored,
