@@ -103,7 +103,7 @@ internal static class LeaseSpec
             Description = "A renewal is normally not written to the Raft log.",
             Parameters = [_id, .. RequestHeaders.OfLeader],
             Responses = [new(200, "The lease was renewed.", Body.Json(_leaseKept))],
-            Problems = [LeaseAbsent, CommitTimeout, DiskFull],
+            Problems = [LeaseAbsent, CommitTimeout, DiskFull, NotHome],
         };
 
     public static EndpointSpec End() =>
@@ -115,6 +115,6 @@ internal static class LeaseSpec
         {
             Parameters = [_id, .. RequestHeaders.OfWrites],
             Responses = [new(200, "It has ended.", Body.Json(_leaseEnded), Replayed)],
-            Problems = [LeaseAbsent],
+            Problems = [LeaseAbsent, NotHome],
         };
 }

@@ -106,7 +106,7 @@ internal static class LockSpec
                 .. RequestHeaders.OfWrites,
             ],
             Responses = [new(200, "The owner holds the lock.", Body.Json(ResponseJson.Default.LockHeldBody), Replayed)],
-            Problems = [Held, Conflict, TooLarge, DiskFull],
+            Problems = [Held, Conflict, TooLarge, DiskFull, NotHome],
         };
 
     public static EndpointSpec Release() =>
@@ -123,6 +123,6 @@ internal static class LockSpec
                 .. RequestHeaders.OfWrites,
             ],
             Responses = [new(200, "The lock was released.", Body.Json(_lockReleased), Replayed)],
-            Problems = [Absent, Held, DiskFull],
+            Problems = [Absent, Held, DiskFull, NotHome],
         };
 }
