@@ -27,6 +27,11 @@ export interface ClientOptions {
    * different tokens, or if a call would risk its timeout. With `false` they never do.
    */
   overlapCurrentToken?: boolean
+  /**
+   * Lets concurrent calls in a server share one run of `currentToken`, as in a browser. Never set it if the token
+   * depends on the caller: a call would then use another caller's token.
+   */
+  shareCurrentToken?: boolean
   /** Is called when `status` changes. */
   onStatus?: (status: ClientStatus) => void
   /** For how many milliseconds a call is retried. The default is 15,000. */
@@ -100,7 +105,7 @@ export class Dispatcher {
     this.#mayList = view ? view.of.#mayList : { client: true, view: true }
     this.#isView = view !== undefined
     this.session = view?.session ?? new Session()
-    this.tokens = new Tokens(options.token, options.currentToken, options.overlapCurrentToken)
+    this.tokens = new Tokens(options.token, options.currentToken, options)
     this.status = new Status(this.nodes.all.length, options.onStatus)
     this.timeout = timeout
   }

@@ -42,14 +42,14 @@ export interface Run {
 
 /**
  * The current token. Only one callback at a time is asked to replace a token, because a refresh token may work once.
- * Calls share the result of `token`. They share that of `currentToken` only on a device: in a server it depends on who
- * asks.
+ * Calls share the result of `token`. They share that of `currentToken` only on a device, or on request: in a server it
+ * may depend on who asks.
  */
 export class Tokens {
   readonly clock = new NodeClock()
   readonly #provider: CurrentToken | undefined
   readonly #caches: boolean
-  readonly #isOnDevice = isOnDevice()
+  readonly #sharesRuns: boolean
   #turns: Turns
   #token: string | undefined
   #claims: Claims = {}
@@ -63,10 +63,15 @@ export class Tokens {
   /** Whether `currentToken` has named different users to different callers at one time. */
   #dependsOnCaller = false
 
-  constructor(source: string | TokenProvider | undefined, current: CurrentToken | undefined, overlaps?: boolean) {
+  constructor(
+    source: string | TokenProvider | undefined,
+    current: CurrentToken | undefined,
+    runs: { overlapCurrentToken?: boolean, shareCurrentToken?: boolean } = {},
+  ) {
     if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
     this.#caches = !current
-    this.#turns = new Turns(overlaps)
+    this.#turns = new Turns(runs.overlapCurrentToken)
+    this.#sharesRuns = runs.shareCurrentToken === true || isOnDevice()
     if (typeof source === 'string') this.#token = checked(source)
     else this.#provider = source ?? current
   }
@@ -100,7 +105,7 @@ export class Tokens {
   /** @param limit When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
   async get(rejected?: string, limit: WaitLimit = { deadline: Infinity }): Promise<string | undefined> {
     if (!this.#provider) return this.#token
-    if (!this.#caches && !this.#isOnDevice) return this.#getOwn(rejected, limit)
+    if (!this.#caches && !this.#sharesRuns) return this.#getOwn(rejected, limit)
     const isUsable = this.#token !== undefined && this.#token !== rejected && this.#left() > 0
     if (this.#caches && isUsable) {
       // A provider that is slow or down delays no call while the token lasts.

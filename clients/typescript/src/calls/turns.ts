@@ -4,8 +4,14 @@ import { now } from './time.js'
 /** The most milliseconds that a caller waits for a turn of its own. */
 const MAXIMUM_DELAY = 2000
 
-/** The same for a caller with a new signal, which may hide a short timeout. */
+/** The same for all calls under one signal together, because it may hide a short timeout. */
 const MAXIMUM_DELAY_WITH_SIGNAL = 250
+
+/** What each of them may still wait afterwards, which is enough for a callback that caches in memory. */
+const MINIMUM_DELAY = 25
+
+/** A signal that has been used for so many milliseconds, as for a shutdown, hides no short timeout. */
+const LASTING_SIGNAL = 60_000
 
 /** The part of its remaining time that a caller can spare for one wait. A call has up to five. */
 const SPARE_TIME = 1 / 8
@@ -14,9 +20,8 @@ const SPARE_TIME = 1 / 8
 const TIMED_RUNS = 5
 
 const OVERLAP_WARNING = 'currentToken is too slow to run one call at a time, so its runs now overlap, and several may '
-  + 'refresh the token. If a refresh token works only once, set overlapCurrentToken to false. Otherwise set it to true.'
+  + 'refresh the token. If all callers have the same token, set shareCurrentToken. Otherwise set overlapCurrentToken.'
 
-/** When each signal was first used. One that outlives many calls, as for a shutdown, hides no short timeout. */
 const firstUses = new WeakMap<AbortSignal, number>()
 
 /** What ends a caller's wait. */
@@ -42,6 +47,7 @@ export class Turns {
   #waiting: Waiter[] = []
   #isBusy = false
   #durations: number[] = []
+  #lastToken: string | undefined
   #hasWarned = false
 
   /** @param overlaps Whether those that wait always run together, or never. */
@@ -81,14 +87,14 @@ export class Turns {
       const isLate = this.#isLate(0) || this.#isLate(this.#waiting.length - 1)
       const hasChanged = token !== (previous ?? token)
       servesManyUsers ||= hasChanged && claimsOf(token).user !== claimsOf(previous).user
-      if (isLate && token === previous && !servesManyUsers) this.#warn()
+      if (isLate && token === this.#lastToken && !servesManyUsers) this.#warn()
       if (this.overlaps ?? (isLate || hasChanged || servesManyUsers)) await this.#runTogether(first.group)
-      previous = token
+      previous = this.#lastToken = token
     }
     this.#isBusy = false
   }
 
-  /** Only the application knows whether a timeout or a second refresh is worse. */
+  /** Only the application knows whether its callers may share a run. */
   #warn(): void {
     if (this.#hasWarned || this.overlaps !== undefined || this.#waiting.length < 2) return
     this.#hasWarned = true
@@ -114,5 +120,6 @@ function maximumDelayOf(signal: AbortSignal | undefined): number {
   if (!signal) return MAXIMUM_DELAY
   const firstUse = firstUses.get(signal) ?? now()
   firstUses.set(signal, firstUse)
-  return Math.min(MAXIMUM_DELAY, Math.max(MAXIMUM_DELAY_WITH_SIGNAL, now() - firstUse))
+  const age = now() - firstUse
+  return age >= LASTING_SIGNAL ? MAXIMUM_DELAY : Math.max(MINIMUM_DELAY, MAXIMUM_DELAY_WITH_SIGNAL - age)
 }

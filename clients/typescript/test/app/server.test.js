@@ -99,7 +99,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
   })
 }
 
-for (const [result, { signals = 0, shutdown, ...options }, milliseconds, overlap] of [
+for (const [result, { signals = 0, shared, age, ...options }, milliseconds, overlap] of [
   ['take turns', {}, () => 5, false],
   ['take turns behind slow refreshes', {}, run => run % 50 ? 5 : 500, false],
   ['overlap if all are slow', {}, () => 50, true],
@@ -107,7 +107,9 @@ for (const [result, { signals = 0, shutdown, ...options }, milliseconds, overlap
   ['overlap if calls have little time', { timeout: 400 }, () => 5, true],
   ['overlap if calls have signals', { signals: 60 }, () => 5, true],
   ['take turns beside a few calls with signals', { signals: 3 }, () => 5, false],
-  ['take turns if calls share an old signal', { shutdown: new AbortController().signal }, () => 5, false],
+  ['take turns if calls share an old signal', { shared: new AbortController().signal, age: 60_000 }, () => 5, false],
+  ['overlap for later calls under a new signal', { shared: new AbortController().signal, age: 500 }, () => 1, true],
+  ['are shared on request', { shareCurrentToken: true, signals: 60, timeout: 400 }, () => 50, false],
   ['never overlap on request', { overlapCurrentToken: false }, () => 50, false],
 ]) {
   test(`runs of currentToken ${result}`, async t => {
@@ -124,8 +126,8 @@ for (const [result, { signals = 0, shutdown, ...options }, milliseconds, overlap
     }
     const table = clientOf(async () => Response.json({}), { currentToken, timeout: 15_000, ...options }).table('t')
     const warn = t.mock.method(console, 'warn', () => undefined)
-    if (shutdown) await table.get('k', { signal: shutdown }).then(() => time += 2000)
-    const signalOf = call => call < 60 - signals ? shutdown : new AbortController().signal
+    if (shared) await table.get('k', { signal: shared }).then(() => time += age)
+    const signalOf = call => call < 60 - signals ? shared : new AbortController().signal
     await Promise.all(Array.from({ length: 60 }, (_, call) => table.get('k', { signal: signalOf(call) })))
     assert.equal(most > 1, overlap)
     assert.equal(warn.mock.callCount(), overlap ? 1 : 0)
