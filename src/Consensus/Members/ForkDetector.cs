@@ -57,7 +57,8 @@ internal sealed class ForkDetector(
     private TimeSpan TimeoutForVoter => options.ElectionTimeout * 3;
 
     // A voter that could still expose a copy gets the time of two handshakes, because a wrong verdict can lose writes.
-    private TimeSpan TimeoutForDecidingVoter => options.ElectionTimeout * 8;
+    private TimeSpan TimeoutForDecidingVoter =>
+        TimeSpan.FromSeconds(Math.Max(5, options.ElectionTimeout.TotalSeconds * 8));
 
     public void OnElected() => _hasLed = true;
 

@@ -119,7 +119,7 @@ public sealed class ForkTests
         );
     }
 
-    [Theory]
+    [Theory, Long]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Removal_is_believed_although_known_voters_never_respond(bool oneConfirms)
