@@ -113,6 +113,12 @@ public sealed record ConsensusOptions
     /// <summary>Whether a new cluster needs all its voters to bootstrap, not only a majority.</summary>
     public bool NeedsAllToBootstrap { get; init; }
 
+    /// <summary>Whether only an operator may give up the leaderless rows of an unreachable member.</summary>
+    public bool StrictRemoval { get; init; }
+
+    /// <summary>Whether a leader raises fences, lease ids and generated keys to the time before it writes.</summary>
+    public bool UniqueIds { get; init; }
+
     public TimeSpan MaximumClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>The maximum bytes of proposals that may wait for the log; more are rejected as overloaded.</summary>

@@ -165,6 +165,9 @@ public static class EntryFormats
     /// <summary>The oldest format in which a failover moves guards, and a site records its revocations.</summary>
     public const byte OfHandovers = 9;
 
+    /// <summary>The oldest format in which a leader raises the ids (<see cref="Notes.EncodeRaiseIds"/>).</summary>
+    public const byte OfRaisedIds = 9;
+
     /// <summary>The oldest format that marks forwarded transactions (<see cref="AttemptTag"/>).</summary>
     public const byte OfAttemptTags = 9;
 

@@ -111,6 +111,9 @@ internal interface IRowChanges
     /// </summary>
     long IdOffset { get; set; }
 
+    /// <summary>Raises <see cref="IdOffset"/>, so that the ids after a revision begin at a number or above.</summary>
+    void RaiseIds(long revision, long firstId);
+
     /// <summary>Whether keys that are generated from revisions get <see cref="IdOffset"/> too.</summary>
     bool OffsetsKeys { get; set; }
 

@@ -32,6 +32,7 @@ public readonly struct Writable
     public bool PatchedDefaults => _version >= EntryFormats.OfPatchedDefaults;
     public bool Placement => _version >= EntryFormats.OfPlacement;
     public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
+    public bool RaisedIds => _version >= EntryFormats.OfRaisedIds;
     public bool Receipts => _version >= EntryFormats.OfReceipts;
     public bool ShownValues => _version >= EntryFormats.OfShownValues;
     public bool SortedBuilds => _version >= EntryFormats.OfSortedBuilds;

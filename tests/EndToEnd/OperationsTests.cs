@@ -21,9 +21,11 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         await Cluster.SameStateAsync(1);
 
         var well = await ExamineAsync();
-        // How quick its disk and network are is this machine's business, and it makes no backups.
+        // How quick its disk and network are is this machine's business, and it has no backups or profile.
         Assert.All(
-            well.Where(finding => finding.Check is not ("sync" or "elections" or "clock source" or "disk" or "backup")),
+            well.Where(finding =>
+                finding.Check is not ("sync" or "elections" or "clock source" or "disk" or "backup" or "profile")
+            ),
             finding => Assert.True(finding.Severity == "ok", $"{finding}")
         );
         Assert.Contains(

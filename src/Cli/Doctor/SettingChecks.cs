@@ -10,7 +10,27 @@ internal static class SettingChecks
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes)
     {
         var reporting = nodes.Where(node => node.Report is not null).ToList();
-        return [.. Authentication(reporting), .. Differences(reporting.Where(node => !node.View.IsReplica))];
+        var members = reporting.FindAll(node => !node.View.IsReplica);
+        return [.. Authentication(reporting), .. Differences(members), .. Profile(members)];
+    }
+
+    private static IEnumerable<Finding> Profile(List<ExaminedNode> nodes)
+    {
+        // A node of an earlier release has neither the profile nor this setting. An explicit "none" is a decision.
+        var without = nodes.FindAll(node =>
+            SettingsOf(node.Report!).Any(setting => setting.Name == "unique-ids")
+            && !node.Report!.Options.ContainsKey("profile")
+        );
+        if (without.Count > 0)
+        {
+            yield return new Finding(
+                Severity.Note,
+                "profile",
+                Node: null,
+                $"--profile production is not set at {NamesOf(without)}",
+                "Set it before you store real data. See docs/reference/configuration.md."
+            );
+        }
     }
 
     private static IEnumerable<Finding> Authentication(List<ExaminedNode> nodes)

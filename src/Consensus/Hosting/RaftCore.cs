@@ -213,6 +213,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)
         {
             ReplaceAfter = options.ReplaceDeadVotersAfter,
+            StrictRemoval = options.StrictRemoval,
         };
         _replacements = new ReplacementReports(membershipRules, options, logger);
         Membership = new MembershipChanges(

@@ -17,6 +17,9 @@ internal sealed partial class MembershipRules
     /// <inheritdoc cref="ConsensusOptions.ReplaceDeadVotersAfter"/>
     public TimeSpan? ReplaceAfter { get; init; }
 
+    /// <inheritdoc cref="ConsensusOptions.StrictRemoval"/>
+    public bool StrictRemoval { get; init; }
+
     public bool ReplacesVoters(MembershipView view) =>
         ReplaceAfter is not null && view.Current.StateVersion >= EntryFormats.OfOutgoingVoters;
 

@@ -202,8 +202,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return true;
         }
 
-        // A paused process is silent too, so its address must not accept connections either.
-        return !await IsListening(member.Member.Peer);
+        // A paused process is silent too, so its address must not accept connections either. A partitioned member
+        // still looks dead then, which only the strict rule covers.
+        return !rules.StrictRemoval && !await IsListening(member.Member.Peer);
     }
 
     /// <summary>
@@ -241,6 +242,11 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         if (IsLeaving(handler, change))
         {
             return $"{change.Id} was handing its rows over, and does not respond now: start it again. {advice}";
+        }
+
+        if (rules.StrictRemoval && change is MemberChange.Remove)
+        {
+            return $"{change.Id} does not respond, and --strict-removal is set: start it again. {advice}";
         }
 
         return rules.UntilDead(view, change.Id) > TimeSpan.Zero

@@ -11,6 +11,9 @@ internal sealed partial class Proposer
     // How many such transactions are in flight. A leadership transfer waits for them too.
     private int _ahead;
 
+    // The last term in which this node has raised the ids. Only the proposing thread uses it.
+    private long _idsRaisedIn;
+
     /// <inheritdoc cref="IProposer.TryCommitAheadAsync"/>
     public async ValueTask<bool> TryCommitAheadAsync(
         ReadOnlyMemory<byte> transaction,
@@ -69,5 +72,21 @@ internal sealed partial class Proposer
                 SignalIfDrained();
             }
         }
+    }
+
+    // A node can't tell whether all disks were rolled back, but a new term follows that in any case.
+    private bool MustRaiseIds(long term) =>
+        options.UniqueIds && term != _idsRaisedIn && Writable.At(versions.Current).RaisedIds;
+
+    /// <summary>
+    /// Appends the entry that raises the ids. That completes at once, and no later entry can be committed without it.
+    /// It shares no entry with writes, so <c>recover --skip-entry</c> can skip those without changing later ids.
+    /// </summary>
+    private async ValueTask RaiseIdsAsync(long term, long now)
+    {
+        var id = RequestId.From(Guid.NewGuid());
+        var raise = EntryCodec.ComposeEntryForVersion(versions.Current, id, now, [Notes.EncodeRaiseIds()]);
+        _ = await replicator.SendAsync(new ProposedEntry(term, raise));
+        _idsRaisedIn = term;
     }
 }

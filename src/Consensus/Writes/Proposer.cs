@@ -382,6 +382,11 @@ internal sealed partial class Proposer(
         _batches[batch.Id] = batch;
         try
         {
+            if (MustRaiseIds(batch.Term))
+            {
+                await RaiseIdsAsync(batch.Term, now);
+            }
+
             var replication = replicator.ReplicateAsync(entry);
 
             // The entry has an index as soon as it is in this node's log.

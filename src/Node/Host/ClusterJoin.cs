@@ -214,7 +214,8 @@ internal static partial class ClusterJoin
             var silent = others.Where(member => !HasResponded(member.Url));
             var names = string.Join(", ", silent.Select(member => member.Id));
             var mayIgnoreSilent =
-                !options.NeedsAllToBegin && (needsNoResponse || options.Join.Remove(options.Http).All(HasResponded));
+                options.FirstStart == FirstStart.Majority
+                && (needsNoResponse || options.Join.Remove(options.Http).All(HasResponded));
             if (mayIgnoreSilent || names.Length == 0)
             {
                 return null;

@@ -157,6 +157,20 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
+        if (folder.IsNew && options.FirstStart == FirstStart.Never)
+        {
+            var others = options.Members.Select(static member => member.Url).Except([options.Http]);
+            options = options with { Join = [.. options.Join.Union(others)], Members = [] };
+            if (options.Join.IsEmpty)
+            {
+                return new StartFault(
+                    ExitCode.DataFolder,
+                    $"data directory {folder.Path} is empty, and --first-start never forbids a new cluster: "
+                        + "mount its volume, restore a backup, or add --join"
+                );
+            }
+        }
+
         if (folder.IsNew && !options.Join.IsEmpty)
         {
             return await JoinOrFoundAsync(options, folder, stop, log, time);

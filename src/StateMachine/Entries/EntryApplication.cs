@@ -278,7 +278,7 @@ internal sealed partial class EntryApplication
         _rows.Expect(transaction);
 
         // A few special transactions set a note: a small replicated value that is stored outside the rows.
-        Notes.ApplyIfNote(_rows, transaction, position.Term);
+        Notes.ApplyIfNote(_rows, transaction, position);
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared, _indexed);
         if (outcome is not Outcome.Transacted transacted)

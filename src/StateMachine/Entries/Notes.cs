@@ -10,6 +10,7 @@ namespace RaftCluster.StateMachine;
 /// etcd-clients   that clients of etcd's API were seen
 /// refused-write  the size of the last write that the quota of the table kv rejected
 /// id-offset      a number that is added to new fences and lease ids, so that none repeats after a restore
+/// id-offsets     the earlier offsets, each after the last id that it was used for
 /// offset-keys    that keys which are generated from revisions get that offset too
 /// skipped-to     the revision to which a restore has jumped
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
@@ -37,6 +38,8 @@ public static class Notes
 
     internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
 
+    internal static ReadOnlySpan<byte> EarlierOffsets => "id-offsets"u8;
+
     /// <summary>The name of the note, and the key that sets it. Clients can't use a key with a NUL.</summary>
     internal static ReadOnlySpan<byte> OffsetKeys => "offset-keys\0"u8;
 
@@ -46,6 +49,8 @@ public static class Notes
 
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
     private static ReadOnlySpan<byte> IdOffsetKeyPrefix => "id-offset\0"u8;
+
+    private static ReadOnlySpan<byte> RaiseIdsKey => "raise-ids\0"u8;
 
     private static ReadOnlySpan<byte> CheckpointKeyPrefix => "lease-clock\0"u8;
 
@@ -58,6 +63,22 @@ public static class Notes
     /// after which revision numbers are used again.
     /// </summary>
     public static long IdOffsetOf(IRowReader rows) => ReadNumber(rows.ReadNote(IdOffset));
+
+    /// <summary>The offset with which an id was formed, which may have been raised since.</summary>
+    public static long OffsetOfId(IRowReader rows, long id)
+    {
+        var reader = new SpanReader(rows.ReadNote(EarlierOffsets), "earlier offsets");
+        while (!reader.AtEnd)
+        {
+            var (lastId, offset) = (reader.I64("id"), reader.I64("offset"));
+            if (id <= lastId)
+            {
+                return offset;
+            }
+        }
+
+        return IdOffsetOf(rows);
+    }
 
     /// <summary>The revision that follows the last ones that a restore has skipped; 0 if it has skipped none.</summary>
     public static long SkippedToOf(IRowReader rows) => ReadNumber(rows.ReadNote(SkippedTo));
@@ -72,6 +93,16 @@ public static class Notes
             Transaction.Of(new Operation.Get(Table, key))
         );
     }
+
+    /// <summary>
+    /// Encodes the transaction that continues fences, lease ids and generated keys at its entry's time in microseconds.
+    /// No cluster creates revisions that fast, so they are above the ids of any history that was lost.
+    /// </summary>
+    public static byte[] EncodeRaiseIds() =>
+        EntryCodec.EncodeTransactionWithFormat(
+            EntryFormats.OfRaisedIds,
+            Transaction.Of(new Operation.Get(Table, RaiseIdsKey.ToArray()))
+        );
 
     public static byte[] EncodeOffsetKeys() =>
         EntryCodec.EncodeTransactionWithFormat(
@@ -115,7 +146,7 @@ public static class Notes
         && name.Span.StartsWith(CheckpointKeyPrefix);
 
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
-    internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, long term)
+    internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, in AppliedPosition position)
     {
         if (transaction.Then is not [Operation.Get { Table: Table, Key: var name }])
         {
@@ -134,9 +165,14 @@ public static class Notes
         {
             rows.OffsetsKeys = true;
         }
+        else if (name.Span.SequenceEqual(RaiseIdsKey))
+        {
+            rows.RaiseIds(position.Revision, position.Time);
+            rows.OffsetsKeys = true;
+        }
         else if (name.Span.StartsWith(CheckpointKeyPrefix))
         {
-            LeaseCheckpoint.Apply(rows, name.Span[CheckpointKeyPrefix.Length..], term);
+            LeaseCheckpoint.Apply(rows, name.Span[CheckpointKeyPrefix.Length..], position.Term);
         }
         else if (name.Length == IdOffsetKeyPrefix.Length + sizeof(long) && name.Span.StartsWith(IdOffsetKeyPrefix))
         {

@@ -129,7 +129,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         {
             // Both sites count their own revisions, so an old fence or lease id of the partner could match a new one.
             var first = Math.Max(rows.Time, Math.Min(_offer.MinFence, rows.Time + MaxFenceLead) + FenceMargin);
-            store.IdOffset += Math.Max(0, first - rows.NewId);
+            store.RaiseIds(rows.Revision - 1, first);
         }
 
         state = state with

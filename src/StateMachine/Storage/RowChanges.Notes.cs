@@ -9,9 +9,12 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowChanges
 {
+    private const int MaxEarlierOffsets = 256;
+
     // Caches of notes. Each is null, or default, until its note is first read or set.
     private long? _idOffset;
     private bool? _offsetsKeys;
+    private byte[]? _earlierOffsets;
     private LeaseClock? _leaseClock;
     private ImmutableArray<Timeline> _timelines;
 
@@ -100,6 +103,28 @@ internal sealed partial class RowChanges
             WriteNote(LeaseClock.Note, value.Encode());
             _leaseClock = value;
         }
+    }
+
+    public void RaiseIds(long revision, long firstId)
+    {
+        var lastId = revision + IdOffset;
+        if (firstId <= lastId + 1)
+        {
+            return;
+        }
+
+        if (_earlierOffsets is null)
+        {
+            using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.EarlierOffsets]);
+            _earlierOffsets = note.Found ? note.Bytes.ToArray() : [];
+        }
+
+        var writer = new ByteWriter();
+        writer.WriteNumbers(lastId, IdOffset);
+        var pair = writer.End();
+        _earlierOffsets = [.. _earlierOffsets.Concat(pair).TakeLast(MaxEarlierOffsets * pair.Length)];
+        WriteNote(Notes.EarlierOffsets, _earlierOffsets);
+        IdOffset = firstId - revision - 1;
     }
 
     /// <summary>Adds a note to the entry's batch. An empty value clears it.</summary>

@@ -144,6 +144,26 @@ public sealed class DoctorTests
     }
 
     [Fact]
+    public void Profile_is_suggested_to_nodes_that_could_have_it_with_exit_code_0()
+    {
+        var found = DoctorCommand.Examine([With("n1", "profile"), With("n2", "zone"), Patient("n3", "")]);
+
+        Assert.Equal(0, found.ExitCode);
+        Assert.Contains(found.Findings, finding => finding.What == "--profile production is not set at n2");
+
+        static ExaminedNode With(string id, string option)
+        {
+            var node = Patient(id, "");
+            var report = node.Report! with
+            {
+                Settings = [new("unique-ids", "on", MustMatch: true)],
+                Options = new Dictionary<string, string> { [option] = "production" },
+            };
+            return node with { Report = report };
+        }
+    }
+
+    [Fact]
     public void Round_trips_of_a_former_leader_are_not_judged()
     {
         var former = Patient("n3", "") with { Report = Patient("n1", "far").Report };

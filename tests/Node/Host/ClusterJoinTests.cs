@@ -81,7 +81,7 @@ public sealed class ClusterJoinTests
                 Members = _members,
                 Join = [_members[0].Url],
                 ClusterId = TestNode.ClusterId,
-                NeedsAllToBegin = specified.Contains(("first-start", "all")),
+                FirstStart = specified.Contains(("first-start", "all")) ? FirstStart.All : FirstStart.Majority,
                 SpecifiedValues = [.. specified],
             },
             TimeProvider.System,

@@ -39,6 +39,8 @@ internal sealed class HostedNode : IAsyncDisposable
 
     public Member Self { get; }
 
+    public Task<int> Exited => _running;
+
     public string Url => Self.Url.GetLeftPart(UriPartial.Authority);
 
     public string Backups => _folder.Sub("backups");

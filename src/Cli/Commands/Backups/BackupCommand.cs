@@ -147,6 +147,10 @@ internal static class BackupCommand
             Description =
                 "Leaves the rows of placed tables out, when one node can't hold them. 'backup load' loads them later.",
         };
+        var deadlines = new Option<bool>("--keep-deadlines")
+        {
+            Description = "Lets rows and leases expire at their original times, instead of restarting each ttl.",
+        };
         var raise = new RevisionOptions();
         var replaces = ReplaceSiteOption();
         var command = new Command(
@@ -166,6 +170,7 @@ internal static class BackupCommand
             raise.Keep,
             raise.Skip,
             later,
+            deadlines,
             replaces,
         };
         var archive = new ArchiveOptions(command, choosesFiles: true);
@@ -192,6 +197,7 @@ internal static class BackupCommand
                             .. OptionalArgument("--cluster", parsed.GetValue(cluster)),
                             .. raise.ToArguments(parsed),
                             .. (string[])(parsed.GetValue(later) ? ["--rows-later"] : []),
+                            .. (string[])(parsed.GetValue(deadlines) ? [deadlines.Name] : []),
                             .. (string[])(parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ],
                         ProgressOf(

@@ -42,6 +42,10 @@ internal sealed class UndoWriter(
     private ParallelOptions Concurrently =>
         new() { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation };
 
+    /// <summary>The rows that hold each waiting row's values. It is first read once all waits are known.</summary>
+    private ILookup<string, string> WaitsFor =>
+        field ??= _waits.ToLookup(static wait => wait.Key, static wait => wait.Holder.Key);
+
     /// <summary>Writes nothing, and reports the rows that a unique index would reject.</summary>
     internal async Task PreviewAsync(IAsyncEnumerable<UndoStep> steps)
     {
@@ -55,9 +59,8 @@ internal sealed class UndoWriter(
         await Parallel.ForEachAsync(_waiting.Values, Concurrently, (step, _) => FindWaitsAsync(step));
         RejectBlocked();
 
-        var waitsFor = _waits.ToLookup(static wait => wait.Key, static wait => wait.Holder.Key);
         List<List<string>> groups = [];
-        foreach (var group in WriteOrder.Groups(_waiting.Keys, waitsFor))
+        foreach (var group in WriteOrder.Groups(_waiting.Keys, WaitsFor))
         {
             if (FitsTransaction(group))
             {
@@ -65,8 +68,7 @@ internal sealed class UndoWriter(
             }
             else
             {
-                await BreakCyclesAsync(group, waitsFor);
-                groups.AddRange(group.Select(static key => new List<string> { key }));
+                groups.AddRange(await BreakCyclesAsync(group));
             }
         }
 
@@ -98,10 +100,11 @@ internal sealed class UndoWriter(
     }
 
     /// <summary>Gives placeholders to the rows that an earlier row of their group waits for.</summary>
-    private async Task BreakCyclesAsync(List<string> group, ILookup<string, string> waitsFor)
+    /// <returns>A group for each row.</returns>
+    private async Task<List<List<string>>> BreakCyclesAsync(List<string> group)
     {
         var places = group.Index().ToDictionary(static each => each.Item, static each => each.Index);
-        var awaited = group.SelectMany((key, at) => waitsFor[key].Where(other => places.GetValueOrDefault(other) > at));
+        var awaited = group.SelectMany((key, at) => WaitsFor[key].Where(other => places.GetValueOrDefault(other) > at));
         await Parallel.ForEachAsync(
             awaited.Distinct(),
             Concurrently,
@@ -125,6 +128,7 @@ internal sealed class UndoWriter(
                 }
             }
         );
+        return group.ConvertAll(static key => new List<string> { key });
     }
 
     /// <summary>
@@ -149,6 +153,12 @@ internal sealed class UndoWriter(
             {
                 return;
             }
+        }
+        catch (RaftClusterException tooSlow) when (tooSlow.Code == "too-large" && groups.Count == 1)
+        {
+            // Only the node knows whether a cycle fits into its --max-write-work.
+            await WriteGroupsAsync(await BreakCyclesAsync(keys));
+            return;
         }
         catch (RaftClusterException unfit) when (IsRowError(unfit))
         {

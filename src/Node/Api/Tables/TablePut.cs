@@ -314,7 +314,8 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         }
 
         var isDeliberate = NamedColumn is not null || namesRevision;
-        if (before.IsEnsured && !isDeliberate && DefinitionChange.CheckEnsured(before, merged) is { } narrowing)
+        var isProtected = before.IsEnsured || request.Node.Options.ProtectColumns;
+        if (isProtected && !isDeliberate && DefinitionChange.CheckEnsured(before, merged) is { } narrowing)
         {
             return narrowing;
         }

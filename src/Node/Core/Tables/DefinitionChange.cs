@@ -160,8 +160,9 @@ internal static class DefinitionChange
         string.Join(", ", HiddenColumns.Missing(before, after).Concat(Narrowed(before, after))) is [_, ..] lost
             ? new ValidationError(
                 "columns",
-                $"would drop or narrow {lost}, and the table was ensured: use ensure, change single columns, or name "
-                    + "the definition's revision in If-Match"
+                $"would drop or narrow {lost}, and "
+                    + (before.IsEnsured ? "the table was ensured" : "--protect-columns is set")
+                    + ": use ensure, change single columns, or name the definition's revision in If-Match"
             )
             : null;
 

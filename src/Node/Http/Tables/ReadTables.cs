@@ -57,7 +57,7 @@ internal static class ReadTables
             json.WriteStartArray("items");
             foreach (var (table, size) in tables.Items)
             {
-                TableWriter.WriteItem(json, table, size);
+                TableWriter.WriteItem(json, TableWriter.AsShown(call, table), size);
             }
 
             json.WriteEndArray();

@@ -15,11 +15,15 @@ internal sealed record Setting(
 /// </summary>
 internal static class ClusterSettings
 {
-    /// <summary>Options of one machine or one start. A name that ends in a dash is a prefix.</summary>
+    /// <summary>
+    /// Options of one machine or one start, and the profile, whose options are compared instead. A name that ends in a
+    /// dash is a prefix.
+    /// </summary>
     private static readonly string[] _local = (
         "node data http peer listen members join join- first-start promote replica cluster cluster-id site tls- "
         + "insecure priority zone weight accept-history-time rebuild restart-after-damage disk-reserve max-connections "
-        + "http-hosts backup- s3- archive-every exit-with-parent log- audit- otlp- trace-sample shutdown-delay"
+        + "http-hosts backup- s3- archive-every exit-with-parent log- audit- otlp- trace-sample shutdown-delay "
+        + "profile"
     ).Split(' ');
 
     /// <summary>Options that affect only a node's own pace, or its own clients.</summary>

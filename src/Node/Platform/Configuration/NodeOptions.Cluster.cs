@@ -17,6 +17,14 @@ public sealed partial record NodeOptions
     [CustomOption("data", "FOLDER", "where this node stores its data; created if it does not exist")]
     public required string Data { get; init; }
 
+    [ChoiceOption(
+        "profile",
+        "NAME",
+        "none=False production=True",
+        $"none, or production, which sets these options unless you do: {OptionSources.ProductionProfile}"
+    )]
+    public bool IsProduction { get; init; }
+
     [CustomOption(
         "http",
         "URL",
@@ -60,10 +68,14 @@ public sealed partial record NodeOptions
     [ChoiceOption(
         "first-start",
         "WHO",
-        "majority=False all=True",
-        "majority, or all: how many of --members must run with empty folders for a cluster to start"
+        "majority all never",
+        "majority, or all: how many of --members must run with empty directories for a cluster to start; "
+            + "never, if the cluster exists"
     )]
-    public bool NeedsAllToBegin { get; init; }
+    public FirstStart FirstStart { get; init; }
+
+    [SwitchOption("strict-removal", "require --dead to remove an unreachable member that may have leaderless rows")]
+    public bool StrictRemoval { get; init; }
 
     [ChoiceOption("promote", "WAY", "auto manual never", "how a joining node becomes a voter: auto, manual or never")]
     public Promotion Promote { get; init; } = Promotion.Auto;

@@ -30,6 +30,12 @@ public sealed partial record NodeOptions
     )]
     public int MaxWriteWork { get; init; }
 
+    [SwitchOption("protect-columns", "treat every table as ensured, so that an older definition drops no column")]
+    public bool ProtectColumns { get; init; }
+
+    [SwitchOption("unique-ids", "never repeat a fence, lease id or generated key after a start from a disk snapshot")]
+    public bool UniqueIds { get; init; }
+
     [TimeOption("max-clock-skew", "100ms", "24h", "how far clocks may differ")]
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 

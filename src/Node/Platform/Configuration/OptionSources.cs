@@ -20,6 +20,13 @@ internal readonly record struct SpecifiedValue(string Text, string Source);
 /// </remarks>
 internal sealed class OptionSources
 {
+    /// <summary>
+    /// What <c>--profile production</c> stands for. Installations rely on this list, so another needs a new name. Its
+    /// limit on work admits the 1,000 events that Kubernetes puts on one lease, even with the longest names.
+    /// </summary>
+    public const string ProductionProfile =
+        "--first-start=all --max-write-work=5000 --protect-columns --strict-homes --strict-removal --unique-ids";
+
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;
     private readonly List<string> _warnings;
@@ -52,6 +59,7 @@ internal sealed class OptionSources
         {
             sources.ReadEnvironment(environment);
             sources.ReadFile();
+            sources.ReadProfile();
         }
 
         return sources;
@@ -209,6 +217,17 @@ internal sealed class OptionSources
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
         {
             _errors.Add($"{config.Source} {config.Text} can't be read: {OneLine.Of(unread)}");
+        }
+    }
+
+    private void ReadProfile()
+    {
+        if (this["profile"] is { } profile && profile.Text.Equals("production", StringComparison.OrdinalIgnoreCase))
+        {
+            foreach (var option in ProductionProfile.Split(' ').Select(static flag => flag[2..].Split('=')))
+            {
+                TryAdd(option[0], option is [_, var value] ? value : "true", profile.Source);
+            }
         }
     }
 

@@ -23,7 +23,7 @@ internal static partial class BackupCommand
         Usage: raftcluster-node backup list ARCHIVE [--json]
                raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--all] [--scratch FOLDER] [--json]
                raftcluster-node backup restore BACKUPS [TARGET] --data FOLDER --node ID
-                   [--http URL] [--peer HOST:PORT] [--cluster NAME]
+                   [--http URL] [--peer HOST:PORT] [--cluster NAME] [--keep-deadlines]
                    [--raise-revision | --keep-revision | --skip-revisions] [--rows-later] [--replace-site] [--json]
                raftcluster-node backup rows FILE
 
@@ -43,6 +43,7 @@ internal static partial class BackupCommand
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         --skip-revisions continues above them too, so that no lost ETag matches, and keeps the history.
+        --keep-deadlines lets rows and leases expire at their original times, instead of restarting each ttl.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
         """;
@@ -160,7 +161,14 @@ internal static partial class BackupCommand
             "verify" => ([.. _targetOptions, "--scratch"], ["--quick", "--all"]),
             _ => (
                 [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
-                ["--rows-later", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep, RevisionRaise.Skip]
+                [
+                    "--rows-later",
+                    RestoredDeadlines.Option,
+                    SiteReplacement.Option,
+                    RevisionRaise.Raise,
+                    RevisionRaise.Keep,
+                    RevisionRaise.Skip,
+                ]
             ),
         };
         return OfflineArguments.Read(
@@ -354,6 +362,7 @@ internal static partial class BackupCommand
             RaisesRevision = raises,
             SkipsRevisions = arguments.Has(RevisionRaise.Skip),
             RowsLater = arguments.Has("--rows-later"),
+            KeepsDeadlines = arguments.Has(RestoredDeadlines.Option),
             ReplacesSite = arguments.Has(SiteReplacement.Option),
         };
         return null;

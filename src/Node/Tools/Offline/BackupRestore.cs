@@ -46,6 +46,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// <summary>Whether the new cluster replaces the site that was backed up, and resumes its links.</summary>
     public bool ReplacesSite { get; init; }
 
+    /// <summary>Whether leases keep their deadlines, instead of getting their full TTL again.</summary>
+    public bool KeepsDeadlines { get; init; }
+
     /// <summary>Runs the restore.</summary>
     /// <exception cref="BackupException">A backup is damaged; the partial restore was removed.</exception>
     /// <exception cref="StorageException">The disk failed; the partial restore was removed.</exception>
@@ -134,6 +137,12 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             // This raises the revision, or else stores an offset for new ids if the state version allows one. It also
             // records that etcd's clients have used the cluster.
             start = RevisionRaise.Run(rowsFolder, last.EtcdClients, raises, now, stateVersion);
+        }
+
+        if (KeepsDeadlines)
+        {
+            start = RestoredDeadlines.Keep(rowsFolder, chain, position, now);
+            stateVersion = Math.Max(stateVersion, EntryFormats.OfLeaseCheckpoints);
         }
 
         // 4. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.

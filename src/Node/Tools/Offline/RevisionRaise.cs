@@ -262,7 +262,7 @@ internal static class RevisionRaise
         return [.. moves];
     }
 
-    private static void Apply(RowStore rows, byte[][] transactions) =>
+    public static void Apply(RowStore rows, byte[][] transactions) =>
         rows.Apply(rows.Applied.Index + 1, Math.Max(1, rows.Applied.Term), EntryOf(rows, transactions));
 
     // Use the history's time, because this machine's clock may be ahead of the nodes' clocks.

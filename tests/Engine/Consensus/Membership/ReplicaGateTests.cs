@@ -15,8 +15,8 @@ public sealed class ReplicaGateTests
         .With(new ConfiguredMember(TestCluster.NewMember("n2"), MemberRole.Learner, Promotion.Never));
 
     private readonly HeldRows _rows = new();
-    private readonly ReplicaGate _gate;
 
+    private ReplicaGate _gate;
     private bool _listens;
     private string? _warning;
 
@@ -37,6 +37,18 @@ public sealed class ReplicaGateTests
         Assert.Equal(MembershipRejection.ChangeInProgress, refused!.Reason);
         Assert.StartsWith("n2 does not respond", refused.Detail, StringComparison.Ordinal);
         Assert.Null(await AskAsync(_removal, lastContact: null, ledFor: _hour));
+    }
+
+    [Fact]
+    public async Task Strict_removal_gives_up_an_unreachable_member_only_on_request()
+    {
+        var strict = new MembershipRules(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100) { StrictRemoval = true };
+        _gate = new ReplicaGate(strict, TimeProvider.System) { Handler = _rows, IsListening = _gate.IsListening };
+
+        var refused = await AskAsync(_removal, lastContact: _hour, ledFor: _hour);
+
+        Assert.Contains("--strict-removal", refused!.Detail, StringComparison.Ordinal);
+        Assert.Null(await AskAsync(_removal with { IsDead = true }, lastContact: _hour, ledFor: _hour));
     }
 
     [Fact]

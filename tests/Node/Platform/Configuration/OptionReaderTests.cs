@@ -608,7 +608,7 @@ public sealed class OptionReaderTests
             "--keep-revisions=7",
         ]);
 
-        Assert.Equal((true, null, 7), (options.NeedsAllToBegin, options.KeepHistory, options.KeepRevisions));
+        Assert.Equal((FirstStart.All, null, 7), (options.FirstStart, options.KeepHistory, options.KeepRevisions));
     }
 
     private static NodeOptions Sound(string[] arguments, params (string, string)[] environment) =>
