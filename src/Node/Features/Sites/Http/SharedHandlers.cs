@@ -76,19 +76,20 @@ internal sealed class SharedHandlers : ISharedHandlers
 
     // These three are apart from their callers, so that first attempts allocate no closure.
     private static Task? TryDelayRow(Call call, Handler serveLocally) =>
-        TablePath.Read(call, out var table) is null
-            ? MovedRetry.TryServe(call, [table], () => serveLocally(call))
-            : null;
+        TablePath.Read(call, out var table) is null ? TryDelay(call, [table], () => serveLocally(call)) : null;
 
     private static Task? TryDelayTransaction(Call call, TransactionInput input, byte[] body) =>
-        MovedRetry.TryServe(call, TablesOf(input), () => WritePath.RunAsync(call, new TransactionWrite(input), body));
+        TryDelay(call, TablesOf(input), () => WritePath.RunAsync(call, new TransactionWrite(input), body));
 
     private static Task? TryDelayBatch(Call call, BatchItem[] items, byte[] body) =>
-        MovedRetry.TryServe(
+        TryDelay(
             call,
             items.SelectMany(static item => TablesOf(item.Input)),
             () => BatchWrite.RunAsync(call, items, body)
         );
+
+    private static Task? TryDelay(Call call, IEnumerable<string> tables, Func<ValueTask> serve) =>
+        MovedRetry.TryServe(call, tables, row => new HomeChannel(call, row, [], serve));
 
     private static IEnumerable<string> TablesOf(TransactionInput input) =>
         input.Tables().Select(static named => named.Table);

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Http;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -11,18 +10,22 @@ namespace RaftCluster.Node.Features.Sites;
 internal static class MovedRetry
 {
     /// <summary>Returns null if the retry need not wait.</summary>
-    public static Task? TryServe(Call call, IEnumerable<string> tables, Func<ValueTask> serve)
+    public static Task? TryServe(
+        RequestContext request,
+        IEnumerable<string> tables,
+        Func<HomeRoute, IHomeChannel> channelTo
+    )
     {
         if (
-            call.Options.IsForwarded
-            || call.Api.Sites.Sessions.Self is not { } self
+            request.Options.IsForwarded
+            || request.Node.Sites.Sessions.Self is not { } self
             || !PageFeatures.Of(self.Format).Receipts
         )
         {
             return null;
         }
 
-        using var rows = call.ReadRows();
+        using var rows = request.ReadRows();
         var known = KnownFailovers.Read(rows);
         var failover = known.All.FirstOrDefault(one => one.PartnerOf(self.Name) is not null);
         var mayOvertake = failover?.Phase switch
@@ -30,7 +33,7 @@ internal static class MovedRetry
             FailoverPhase.Stopping or FailoverPhase.Stopped => !failover.IsForced && known.StandbyOf is null,
             >= FailoverPhase.Returned => FailoverWindow
                 .Read(rows)
-                .Covers(default, SitePageBuilder.Now(call.Api.Consensus.Clock)),
+                .Covers(default, SitePageBuilder.Now(request.Node.Consensus.Clock)),
             _ => false,
         };
         if (!mayOvertake || SiteRow.Read(rows, failover!.PartnerOf(self.Name)!) is not { } site)
@@ -39,24 +42,25 @@ internal static class MovedRetry
         }
 
         var table = tables.FirstOrDefault(name =>
-            call.Api.Definitions.Find(rows, name, rows.Position.Revision)?.Definition is { Homes.IsEmpty: true } found
+            request.Node.Definitions.Find(rows, name, rows.Position.Revision)?.Definition
+                is { Homes.IsEmpty: true } found
             && found.Sites.Contains(site.Name)
         );
-        return table is null ? null : WaitAndServeAsync(call, site, table, failover.IsMoving, serve);
+        return table is null ? null : WaitAndServeAsync(request, site, table, failover.IsMoving, channelTo);
     }
 
     private static async Task WaitAndServeAsync(
-        Call call,
+        RequestContext request,
         SiteRow site,
         string table,
         bool isMoving,
-        Func<ValueTask> serve
+        Func<HomeRoute, IHomeChannel> channelTo
     )
     {
         // A read of any row adds that site's position to the request's session.
-        var channel = new HomeChannel(call, new HomeRoute(table, "-"u8.ToArray(), DefinitionRevision: 0), [], serve);
-        var seen = call.Options.OtherSites;
-        using var deadline = Deadline.Start(call.Options.Wait / 2, call.Api.Time);
+        var channel = channelTo(new HomeRoute(table, "-"u8.ToArray(), DefinitionRevision: 0));
+        var seen = request.Options.OtherSites;
+        using var deadline = Deadline.Start(request.Options.Wait / 2, request.Node.Time);
         var reply = await channel.QueryRowAsync(site, withVersion: false, deadline);
 
         // Once the failback has ended, this site must serve without the other one.
@@ -65,8 +69,8 @@ internal static class MovedRetry
                 ? HomeWrite.HomeUnavailableError(
                     $"this retry must wait for the site {site.Name}, {reply.Why}; nothing was done"
                 )
-                : await call.Api.Sites.Sessions.WaitAsync(call, [table]);
-        call.Options.OtherSites = seen;
-        await (problem is null ? serve() : call.RejectAsync(problem));
+                : await request.Node.Sites.Sessions.WaitAsync(request, [table]);
+        request.Options.OtherSites = seen;
+        await (problem is null ? channel.RespondLocallyAsync() : request.RejectAsync(problem));
     }
 }
