@@ -56,7 +56,7 @@ internal static class HedgedWrite
                     _ = open.Remove(done);
                     var attempt = await done;
                     var mayBeApplied = RetryPolicy.MayHaveApplied(call.Kind, attempt);
-                    attempt = mayBeApplied && sent > 1 ? attempt with { BoundTo = call.BoundTo } : attempt;
+                    attempt = mayBeApplied ? attempt with { BoundTo = call.BoundTo } : attempt;
                     var settles = attempt is Attempt.Responded response && RetryPolicy.Settles(call, response);
                     if (settles || (mayBeApplied && done == original))
                     {

@@ -49,7 +49,7 @@ export interface ClientOptions {
   view?: { of: Dispatcher, session: Session }
 }
 
-/** What the attempts of a hedged write share. Once a copy may be applied, they all go to the cluster `boundTo`. */
+/** What the attempts of a hedged write share. Once one may be applied, they all go to the cluster `boundTo`. */
 interface Hedging { startedAt: number, boundTo?: string }
 
 /** How long a node may wait for a leader or a commit, in milliseconds. */
@@ -282,14 +282,11 @@ export class Dispatcher {
       if (probed.kind === 'reply') this.nodes.incarnation = incarnationOf(probed.reply.headers)
     }
 
-    let copies = 0
     const send = async (one: Call, isCopy: boolean, boundTo?: string): Promise<Attempt> => {
       const [marked, left] = [new Headers(headers), endsAt - now()]
       if (left <= 0 || one.signal?.aborted) return { kind: 'not-sent', cause: new Error('no time was left to try it') }
       if (boundTo) marked.set('Raft-Hedge', boundTo)
       if (isCopy) {
-        copies++
-
         // A leaderless table rejects a hedge, which could make a slow original fail.
         marked.set('Idempotency-Repeat', `${repeatOf(call, now() - hedging.startedAt) ?? 'true'}; hedge`)
       }
@@ -302,7 +299,7 @@ export class Dispatcher {
     // A copy without time for its response would make the outcome unknown.
     const mayCopy = () => endsAt - now() > interval && this.nodes.isBalancer(node)
     const attempt = await hedgeWrite(call, (one, isCopy) => send(one, isCopy, cluster), interval, mayCopy)
-    if (copies > 0 && leavesOpen(call, attempt)) hedging.boundTo = cluster
+    if (leavesOpen(call, attempt)) hedging.boundTo = cluster
     const isMisdirected = attempt.kind === 'reply' && attempt.reply.problem?.field?.toLowerCase() === 'raft-hedge'
     return isMisdirected && !hedging.boundTo ? send(call, false) : attempt
   }

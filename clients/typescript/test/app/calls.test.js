@@ -143,6 +143,12 @@ test('a write leaves a silent node behind a load balancer', async () => {
   assert.match(each('idempotency-repeat')[2], /same-key; hedge$/)
 })
 
+test('a lost write stays at its cluster although no copy was sent', async () => {
+  const { client, each } = scripted([lost, misdirected, ok()], { ...balanced(), silenceTimeout: 60_000 })
+  await assert.rejects(client.kv.put('k', 'v'), { outcome: 'unknown' })
+  assert.deepEqual(each('raft-hedge'), [cluster, cluster])
+})
+
 test('a slow write is sent once by default', async () => {
   let finish
   const slow = () => new Promise(resolve => finish = resolve)
