@@ -1,0 +1,51 @@
+using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Http;
+
+namespace RaftCluster.Tests.Cli;
+
+/// <summary>Commands under the options of <c>--profile production</c>.</summary>
+public sealed class ProfileCommandTests
+{
+    [Fact]
+    public async Task Older_definition_drops_no_protected_column()
+    {
+        await using var node = await TestNode.LeaderAsync(static options => options with { ProtectColumns = true });
+        await node.DefineAsync(""",{"name":"mail","type":"string","nullable":true}""");
+        var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
+
+        Assert.Equal(409, (await node.DefineAsync()).Status);
+        Assert.NotEqual(
+            ExitCodes.Ok,
+            await prompt.RunAsync("table", "create", "t", "-c", "s:string?", "--or-change", "--yes")
+        );
+
+        Assert.Contains("--protect-columns", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(201, (await node.RowAsync("a", """{"mail":"m"}""")).Status);
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/t/columns/mail")).Status);
+    }
+
+    [Fact]
+    public async Task Undo_splits_a_cycle_of_unique_values_beyond_max_write_work()
+    {
+        await using var node = await TestNode.LeaderAsync(static options => options with { MaxWriteWork = 5 });
+        await node.DefineAsync();
+        await node.IndexAsync("i", unique: true, "s");
+        await WriteAsync("ax", "by", "cz");
+        var before = node.Store.Applied.Revision;
+        await WriteAsync("aw", "bx", "cy", "az");
+        var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
+
+        var code = await prompt.RunAsync($"undo --table t --to-revision {before} --overwrite --yes".Split(' '));
+
+        Assert.True(code == ExitCodes.Ok, prompt.Error);
+        Assert.Equal("a b c", await node.KeysAsync("index=i"));
+
+        async Task WriteAsync(params string[] rows)
+        {
+            foreach (var row in rows)
+            {
+                Assert.InRange((await node.RowAsync(row[..1], $$"""{"s":"{{row[1]}}"}""")).Status, 200, 201);
+            }
+        }
+    }
+}
