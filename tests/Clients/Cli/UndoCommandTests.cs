@@ -292,6 +292,81 @@ public sealed class UndoCommandTests
         Assert.True((await node.GetAsync("/v1/tables/t")).Json.GetProperty("ensured").GetBoolean());
     }
 
+    [Fact]
+    public async Task Column_is_reverted_alone_and_the_preview_names_split_transactions()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        await node.TransactAsync(Put("a", 1, 50), Put("b", 1, 50), Put("gone", 1, 0));
+        var before = node.Store.Applied.Revision;
+        await node.TransactAsync(Put("a", 1, 20), Put("b", 1, 80));
+        await node.TransactAsync(Put("new", 2, 0), """{"op":"put","key":"log","value":"opened"}""");
+        await node.TransactAsync(Put("a", 9, 20), Put("b", 9, 80), Put("new", 9, 0));
+        await node.SendAsync("DELETE", "/v1/tables/t/rows/gone");
+        var until = $"--until-revision {node.Store.Applied.Revision} --json";
+        await node.TransactAsync(Put("b", 9, 81));
+
+        var whole = JsonElement.Parse((await UndoAsync(node, before, ExitCodes.Ok, until)).Out);
+        var one = JsonElement.Parse((await UndoAsync(node, before, ExitCodes.Ok, $"{until} --column fee")).Out);
+        await UndoAsync(node, before, ExitCodes.Ok, $"{until} --column fee --yes");
+
+        Assert.Equal("""{"fee":2,"n":1}""", whole.GetProperty("columns").GetRawText());
+        Assert.Equal(
+            [(before + 1, "t/b (n)"), (before + 2, "kv/log")],
+            from split in whole.GetProperty("splitTransactions").EnumerateArray()
+            select (split.GetProperty("revision").GetInt64(), split.GetProperty("kept").ToString())
+        );
+        Assert.Equal(0, one.GetProperty("splitTransactions").GetArrayLength());
+        Assert.Equal("""a={"fee":1,"n":20} b={"fee":1,"n":81} new={"fee":2,"n":0}""", await RowsAsync(node));
+
+        static string Put(string key, int fee, int n) => IndexedTable.PutOf(key, $$"""{"fee":{{fee}},"n":{{n}}}""");
+    }
+
+    [Theory]
+    [InlineData("--column typo --overwrite", ExitCodes.Rejected, "bad")]
+    [InlineData("--column s", ExitCodes.Ok, "bad")]
+    [InlineData("--column s --overwrite", ExitCodes.Ok, "ok")]
+    public async Task Column_without_an_end_point_needs_overwrite(string options, int exitCode, string value)
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"s":"ok","n":1}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", """{"s":"bad","n":2}""");
+
+        await UndoAsync(node, before, exitCode, $"{options} --yes");
+
+        Assert.Equal("a", await node.KeysAsync($"where=s:eq:{value}&where=n:eq:2"));
+    }
+
+    [Theory, InlineData("t"), InlineData("kv")]
+    public async Task Later_writes_stay_even_if_they_end_as_the_mistake_did(string table)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        var rows = $"/v1/tables/{table}/rows";
+        var before = await WriteAsync("a1 b1 c1");
+        var end = await WriteAsync("a2 b c2");
+        await WriteAsync("a1 a2 b3 b");
+        var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
+
+        await prompt.RunAsync($"undo --table {table} --to-revision {before} --until-revision {end} --yes".Split(' '));
+
+        Assert.Equal("""{"n":2}""", (await node.GetAsync($"{rows}/a")).Text);
+        Assert.Equal(404, (await node.GetAsync($"{rows}/b")).Status);
+        Assert.Equal("""{"n":1}""", (await node.GetAsync($"{rows}/c")).Text);
+
+        async Task<long> WriteAsync(string steps)
+        {
+            foreach (var step in steps.Split(' '))
+            {
+                var value = step is [_, var n] ? $$"""{"n":{{n}}}""" : null;
+                await node.SendAsync(value is null ? "DELETE" : "PUT", $"{rows}/{step[0]}", value);
+            }
+
+            return node.Store.Applied.Revision;
+        }
+    }
+
     private static async Task<string> RowsAsync(TestNode node) =>
         string.Join(
             ' ',

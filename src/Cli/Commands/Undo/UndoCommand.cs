@@ -29,6 +29,11 @@ internal static class UndoCommand
             Description = "Only rows with this key prefix.",
             HelpName = "prefix",
         };
+        var columns = new Option<string[]>("--column")
+        {
+            Description = "Reverts only this column, and inserts and deletes no row. It may be repeated.",
+            HelpName = "name",
+        };
         var overwrite = new Option<bool>("--overwrite")
         {
             Description = "Also replaces what was changed since. Rows with newer keys always stay.",
@@ -71,6 +76,7 @@ internal static class UndoCommand
         {
             table,
             prefix,
+            columns,
             overwrite,
             leased,
             indexes,
@@ -127,7 +133,13 @@ internal static class UndoCommand
                 WithLeased: parsed.GetValue(leased),
                 SkipsRejected: false
             );
-            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes));
+            string[] only = [.. (parsed.GetValue(columns) ?? []).Distinct()];
+            if (only is not [] && !plan.HasColumns)
+            {
+                return context.Fail(ExitCodes.Usage, "usage", "--column needs --table, because kv has no columns");
+            }
+
+            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes), only);
             DateTimeOffset? time = Measures.TryReadMoment(parsed.GetValue<string?>(ToTime) ?? "", out var at)
                 ? at
                 : null;

@@ -26,7 +26,19 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal long Newer { get; set; }
 
-    internal long Leased { get; set; }
+    /// <summary>The earlier rows that were deleted at any time since, whether they come back or not.</summary>
+    internal long Deleted { get; set; }
+
+    internal List<string> Leased { get; } = [];
+
+    /// <summary>The deleted rows, which <c>--column</c> does not bring back.</summary>
+    internal List<string> Absent { get; } = [];
+
+    /// <summary>In how many rows each column is reverted.</summary>
+    internal SortedDictionary<string, long> Columns { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>Null unless this is the preview of a mistake with an end point.</summary>
+    internal List<SplitTransaction>? Splits { get; set; }
 
     /// <summary>The rows that had an expiry, and got another one from the mistake.</summary>
     internal long OtherExpiries { get; set; }
@@ -69,13 +81,15 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
                 Changed,
                 Unchanged,
                 Newer,
-                Leased,
+                Leased.Count,
                 _written,
                 Notes,
                 after?.Revision,
                 after is null ? null : Inserted,
                 after is null ? null : ChangedAgain,
-                rejected.Count == 0 ? null : rejected
+                rejected.Count == 0 ? null : rejected,
+                Columns.Count == 0 ? null : Columns,
+                Splits
             );
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(result, CliJson.Default.UndoLine));
             return;
@@ -95,9 +109,13 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
             .. Notes.Select(note => $"  {note}"),
             $"  {Missing} rows are gone, and {are} brought back",
             .. changes,
-            Leased > 0 ? $"  {Leased} had a lease or a ttl, and are left out (--with-leased includes them)" : null,
+            .. Columns.Take(ShownLines).Select(static each => $"  column {Shown(each.Key)}: {each.Value} rows"),
+            Leased.Count > 0
+                ? $"  {Leased.Count} had a lease or a ttl, and are left out (--with-leased includes them)"
+                : null,
             .. Listed(ChangedAgain, $"were changed again since, and those changes {fate}"),
             .. Listed(rejected, "can't be written"),
+            .. Listed(Splits ?? [], "transactions would be split"),
             Planned > 0 ? $"keys: {string.Join(", ", _shownKeys)}{more}" : null,
             writes ? $"{_written} rows written" : "Nothing was written: add --yes to do it.",
         ];
@@ -144,5 +162,7 @@ internal sealed record UndoLine(
     long? UntilRevision,
     long? Inserted,
     IReadOnlyList<LaterChange>? ChangedAgain,
-    IReadOnlyList<RejectedRow>? Rejected
+    IReadOnlyList<RejectedRow>? Rejected,
+    IReadOnlyDictionary<string, long>? Columns,
+    IReadOnlyList<SplitTransaction>? SplitTransactions
 );

@@ -12,8 +12,48 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     /// <summary>Whether the mistake left the same columns, so that unwritten rows are comparable too.</summary>
     internal bool KeptColumns { get; init; }
 
+    /// <summary>The columns to revert; empty for whole rows.</summary>
+    internal string[] Only { get; init; } = [];
+
+    /// <summary>Null if the mistake has no end point.</summary>
+    internal UndoHistory? History { get; init; }
+
+    internal UndoStep? Decide(Row? before, Row? after, Row? now)
+    {
+        report.Deleted += before is not null && (now is null || before.Created != now.Created) ? 1 : 0;
+        if (Only is [])
+        {
+            return History is null ? Restore(before, now) : Revert(before, after, now);
+        }
+
+        var step = RevertOnlyColumns(before, History is null ? now : after, now);
+        return History is null && plan.KeepsExisting ? null : step;
+    }
+
+    /// <summary>Reverts the chosen columns of a row that exists, and keeps its expiry.</summary>
+    private UndoStep? RevertOnlyColumns(Row? before, Row? after, Row? now)
+    {
+        if (after is null || now is null)
+        {
+            report.Absent.AddRange((before ?? after) is { } row ? [row.Key] : []);
+            return null;
+        }
+
+        // A job also hits the rows that clients insert while it runs.
+        var right = before ?? History?.AsInserted(after);
+        var isComparable = before?.Revision != after.Revision || KeptColumns;
+        if (right is null || !isComparable || RevertColumns(right, after, now) is not { } step)
+        {
+            _ = before is null ? report.Newer++ : report.Unchanged++;
+            return null;
+        }
+
+        report.Changed++;
+        return step with { Target = step.Target! with { IsLeased = false, TimeLeft = null }, Lease = now.Lease };
+    }
+
     /// <summary>Brings a row back that is gone, or with <c>--overwrite</c> one that has changed.</summary>
-    internal UndoStep? Restore(Row? before, Row? now)
+    private UndoStep? Restore(Row? before, Row? now)
     {
         if (before is null)
         {
@@ -35,7 +75,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     }
 
     /// <summary>Reverts the difference between the rows before and after a mistake, as a three-way merge.</summary>
-    internal UndoStep? Revert(Row? before, Row? after, Row? now)
+    private UndoStep? Revert(Row? before, Row? after, Row? now)
     {
         if (before is null)
         {
@@ -62,7 +102,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             return now.Lease is null && LeavesOutLeased(before) ? null : RevertUpdate(before, after, now);
         }
 
-        var isStillDeleted = after is null && now is null;
+        var isStillDeleted = after is null && now is null && !History!.WasWrittenLater(before.Key);
         return isStillDeleted || Overwrites(new(before.Key, Deleted: now is null)) ? Restore(before, now) : null;
     }
 
@@ -100,10 +140,17 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         };
     }
 
-    private UndoStep? RevertValue(Row before, Row after, Row now) =>
-        !HasValueOf(before, after) && !HasValueOf(before, now) && (HasValueOf(after, now) || Overwrites(new(now.Key)))
+    private UndoStep? RevertValue(Row before, Row after, Row now)
+    {
+        // A put of the same value is a later write too, but a move of the expiry is not.
+        var isUntouched =
+            HasValueOf(after, now)
+            && !History!.WasChangedLater(now.Key, UndoHistory.WholeValue)
+            && (!History.WasWrittenLater(now.Key) || now.Lease is not null || after.Lease is not null);
+        return !HasValueOf(before, after) && !HasValueOf(before, now) && (isUntouched || Overwrites(new(now.Key)))
             ? UndoStep.Restoring(before, now, before.Value, plan)
             : null;
+    }
 
     private UndoStep? RevertColumns(Row before, Row after, Row now)
     {
@@ -114,10 +161,15 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         );
         var reverted = right
             .Names.Union(wrong.Names)
+            .Where(name => Only is [] || Only.Contains(name))
             .Where(name => columns.IsInBoth(name) && !right.Agrees(wrong, name) && !right.Agrees(row, name))
             .ToList();
         var again = reverted.FindAll(name =>
-            !row.Agrees(wrong, name) && !UniqueValues.IsPlaceholder(row[name], table, now.Key, name)
+            (
+                !row.Agrees(wrong, name)
+                || after.Created != now.Created
+                || History?.WasChangedLater(now.Key, name) == true
+            ) && !UniqueValues.IsPlaceholder(row[name], table, now.Key, name)
         );
         if (again.Count > 0 && !Overwrites(new(now.Key, Columns: again)))
         {
@@ -126,6 +178,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
         var fitsPatch = reverted.TrueForAll(name => FitsPatch(right[name], row[name]));
         reverted.ForEach(name => row[name] = right[name]);
+        reverted.ForEach(name => report.Columns[name] = report.Columns.GetValueOrDefault(name) + 1);
         return reverted.Count == 0
             ? null
             : UndoStep.Restoring(before, now, row.ToJson(), plan) with
@@ -163,7 +216,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     private bool LeavesOutLeased(Row row)
     {
         var isLeftOut = row.Lease is not null && !plan.WithLeased;
-        report.Leased += isLeftOut ? 1 : 0;
+        report.Leased.AddRange(isLeftOut ? [row.Key] : []);
         return isLeftOut;
     }
 

@@ -12,12 +12,14 @@ namespace RaftCluster.Cli;
 /// <param name="plan">The rows, and whether changed ones stay.</param>
 /// <param name="writes">False to only show what would be written.</param>
 /// <param name="withIndexes">Whether indexes come back that may have been dropped on purpose.</param>
+/// <param name="only">The columns to revert; empty for whole rows.</param>
 internal sealed class UndoRun(
     CommandContext context,
     RaftClusterClient live,
     ImportPlan plan,
     bool writes,
-    bool withIndexes
+    bool withIndexes,
+    string[] only
 )
 {
     internal string Table => plan.Table!;
@@ -50,7 +52,13 @@ internal sealed class UndoRun(
             );
         }
 
-        var indexes = await ChooseIndexesAsync(before, after, now, report);
+        if (only is not [])
+        {
+            report.Notes.Add($"only {string.Join(", ", only)}: other columns, inserts and deletes are ignored");
+        }
+
+        var history = after is null ? null : await ReadHistoryAsync(before, after, now);
+        var indexes = only is [] || withIndexes ? await ChooseIndexesAsync(before, after, now, report) : [];
         if (report.WasDropped && writes)
         {
             // The indexes come before the rows, so that no client can take a unique value a second time.
@@ -71,6 +79,8 @@ internal sealed class UndoRun(
         {
             KeptColumns =
                 after?.Definition is { } left && !new ColumnChanges(before.Definition!, left).Describe().Any(),
+            Only = only,
+            History = history,
         };
         var steps = Steps(before, after, now, rules, report);
         var writer = new UndoWriter(
@@ -78,9 +88,19 @@ internal sealed class UndoRun(
             now,
             table,
             report,
-            isConditional: plan.KeepsExisting || after is not null
+            isConditional: plan.KeepsExisting || after is not null || only is not []
         );
         await (writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
+        if (history is not null && !writes)
+        {
+            report.Splits =
+                report.Planned > 0 ? await new SplitTransactions(history, plan, only, report).FindAsync() : [];
+        }
+
+        if (history?.CompactedBelow is { } oldest)
+        {
+            report.Notes.Add($"the history begins at revision {oldest}, so earlier changes are compared only by value");
+        }
 
         // In a table that exists they come last, because the mistake's rows may have duplicates.
         var failure = report.WasDropped
@@ -106,6 +126,14 @@ internal sealed class UndoRun(
                 failure,
                 "The rows were written. Remove the cause, and run this again."
             );
+    }
+
+    private async Task<UndoHistory> ReadHistoryAsync(UndoSource before, UndoSource after, UndoSource now)
+    {
+        var start = await before.GetRevisionAsync(context.Cancellation);
+        var history = new UndoHistory(context, now, start, await after.GetRevisionAsync(context.Cancellation));
+        await history.LoadAsync(only);
+        return history;
     }
 
     /// <summary>Reports why the undo can't run, and returns the exit code; null if it can.</summary>
@@ -144,6 +172,11 @@ internal sealed class UndoRun(
             );
         }
 
+        if (only is not [])
+        {
+            return RefuseColumns(definition, after is null ? existing : after.Definition, existing);
+        }
+
         if (new ColumnChanges(definition, existing ?? definition).Unfillable is { } required)
         {
             return context.Fail(
@@ -155,6 +188,26 @@ internal sealed class UndoRun(
         }
 
         return null;
+    }
+
+    private int? RefuseColumns(params TableDefinition?[] versions)
+    {
+        var reason = versions
+            .Select(version =>
+                version switch
+                {
+                    null => "the table was dropped",
+                    { Leaderless: not null } => "a leaderless table has no conditional writes",
+                    { Columns: { } all }
+                        when only.Except(all.Select(column => column.Name)).FirstOrDefault() is { } name =>
+                        $"the column '{name}' must exist before the mistake, after it, and now",
+                    _ => null,
+                }
+            )
+            .FirstOrDefault(static found => found is not null);
+        return reason is null
+            ? null
+            : context.Fail(ExitCodes.Rejected, "table-conflict", $"--column can't be used for {Table}: {reason}");
     }
 
     /// <summary>Returns the missing indexes that the mistake has cost, and names the other missing ones.</summary>
@@ -325,7 +378,7 @@ internal sealed class UndoRun(
                 }
             }
 
-            if ((after is null ? rules.Restore(rows[0], rows[2]) : rules.Revert(rows[0], rows[1], rows[2])) is { } step)
+            if (rules.Decide(rows[0], rows[1], rows[2]) is { } step)
             {
                 report.CountPlanned(key);
                 yield return step;

@@ -46,6 +46,26 @@ internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, Imp
         }
     }
 
+    /// <summary>The revision of this moment. For an existing table, it needs only the right to read the rows.</summary>
+    internal async Task<long> GetRevisionAsync(CancellationToken cancellation)
+    {
+        if (Revision is not null || Definition is null)
+        {
+            return Revision ?? (await Cluster.GetStatusAsync(cancellation)).Revision;
+        }
+
+        var query = new RangeQuery
+        {
+            Prefix = Plan.Prefix.Length > 0 ? Plan.Prefix : null,
+            KeysOnly = true,
+            Limit = 1,
+        };
+        var page = Plan.HasColumns
+            ? Cluster.Table(Plan.Table!).ListPageAsync(query, cancellation: cancellation)
+            : Cluster.ListPageAsync(query, cancellation: cancellation);
+        return (await page).Revision;
+    }
+
     /// <summary>Lists the rows in the order of their keys' bytes.</summary>
     internal IAsyncEnumerable<Row> List()
     {
