@@ -264,6 +264,13 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\n1,\"10115\"", "", "1|x=10115", "t: x:string")]
     [InlineData("key,x\n\"1\",\"10115\"", "", "1|x=10115", "t: x:number")]
     [InlineData("key,x\n1,01067", "--column x:number", "1|x=1067", "leading zeros")]
+    [InlineData("key,x\n1,.097", "", "1|x=.097", "add --column 'x:number'")]
+    [InlineData("key,x\nA,5\nTotal:,5", "", "A|x=5 Total:|x=5", "row of totals")]
+    [InlineData("key;x\na;0,1\nb;0,2\nc;4\nrazem;4,3", "", "a|x=0.1 b|x=0.2 c|x=4 razem|x=4.3", "row of totals")]
+    [InlineData("key,x,pay\na,1,45000\nb,2,61000\nc,3,39000", "", "a|x=1|pay=45000 b|x=2|pay=61000 c|x=3|pay=39000")]
+    [InlineData("key,paidAt\n1,45292.5", "", "1|paidAt=45292.5", "2024-01-01")]
+    [InlineData("key,x\n1,45292\n2,45300\n3,44000", "", "1|x=45292 2|x=45300 3|x=44000", "serial dates")]
+    [InlineData("key,date\n1,45292", "--column date:number", "1|date=45292")]
     public async Task Other_programs_file_is_read_and_doubts_are_named(
         string csv,
         string options,
@@ -301,6 +308,7 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\n1,01/02/27", "--time-zone UTC --date-order dmy", "century")]
     [InlineData("key,x\n1,2027-03-28 02:30", "--time-zone Europe/Oslo", "skip")]
     [InlineData("key,x\n1,2027-10-31 01:30", "--time-zone Europe/Dublin", "twice")]
+    [InlineData("""{"id":"a","n":1}""", "--key id", "the file is JSON")]
     public async Task Ambiguous_file_creates_no_table(string csv, string options, string why)
     {
         var prompt = await RunAsync($"import {FileOf(csv)} --table t --create {options}", ExitCodes.Usage);

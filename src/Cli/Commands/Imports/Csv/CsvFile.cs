@@ -45,9 +45,20 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
             throw WrongEncoding(wrong);
         }
 
-        // The stream may be a pipe, so put the bytes that were read, from the header on, back in front of it.
-        var header = CsvHeader.Find(start, columns, options, warnings);
-        return new CsvFile(new PrefixedStream(start.AsMemory(header.Offset), text), header, options, warnings);
+        try
+        {
+            // The stream may be a pipe, so put the bytes that were read, from the header on, back in front of it.
+            var header = CsvHeader.Find(start, columns, options, warnings);
+            return new CsvFile(new PrefixedStream(start.AsMemory(header.Offset), text), header, options, warnings);
+        }
+        catch (InvalidDataException noHeader) when (start.AsSpan().TrimStart("[ \t\r\n"u8).StartsWith("{"u8))
+        {
+            throw new InvalidDataException(
+                "the file is JSON, but options such as --key and --create are only for CSV. Omit them, and write each "
+                    + """row as {"key":…,"value":…}, for example with jq -c '{key: .id | tostring, value: .}'""",
+                noHeader
+            );
+        }
     }
 
     /// <summary>Quotes a file's text for a message.</summary>

@@ -125,10 +125,13 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
         }
         else if (_numericLead > 0 && _firstNonNumber is { } odd && !odd.Text.All(char.IsAsciiDigit))
         {
+            var advice = values.FitsNumber(odd.Text)
+                ? $"add --column '{name}:number{(_hasEmpty ? "?" : "")}'"
+                : "see --decimal, --null and --column";
             warnings.Add(
                 odd.Line,
                 odd.Text,
-                $"So {name} becomes a string, and compares as text: for a number, see --decimal, --null and --column."
+                $"So {name} becomes a string, and compares as text: for a number, {advice}."
             );
         }
 

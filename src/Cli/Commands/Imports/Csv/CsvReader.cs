@@ -55,6 +55,14 @@ internal sealed class CsvReader(
 
         var values = new CsvValues(header.Separator, options);
         var keys = new CsvKeys(header.Keys, options);
+        var totals = new CsvTotals(header, options, warnings);
+
+        // A user who has declared a column as a number expects numbers.
+        var declared = options.Creates ? options.Columns : [.. columns.Where(static c => c.Type is ColumnType.Number)];
+        var dates = header
+            .Named.Where(each => declared.All(column => header.PlaceOf(column.Name) != each.Index))
+            .Select(static each => new SerialDates(each.Index, each.Item))
+            .ToList();
         var buffer = new ArrayBufferWriter<byte>();
         await using var json = new Utf8JsonWriter(
             buffer,
@@ -62,6 +70,8 @@ internal sealed class CsvReader(
         );
         await foreach (var (line, cells, _, unreadable) in file.ReadAsync(cancellation))
         {
+            totals.Add(line, cells);
+            dates.ForEach(column => column.Add(line, cells));
             var error = unreadable;
             buffer.ResetWrittenCount();
             json.Reset();
@@ -99,6 +109,9 @@ internal sealed class CsvReader(
                 Error = error,
             };
         }
+
+        totals.End();
+        dates.ForEach(column => column.End(warnings));
     }
 
     /// <summary>

@@ -62,6 +62,8 @@ internal sealed class CsvValues(char separator, CsvOptions options)
         return null;
     }
 
+    internal bool FitsNumber(string cell) => _numbers.Read(cell) is not null;
+
     /// <summary>The column that a trimmed cell suggests. A time without an offset needs <c>--time-zone</c>.</summary>
     internal Column Propose(string name, string cell)
     {
