@@ -35,6 +35,22 @@ public sealed class RowTests
     }
 
     [Fact]
+    public async Task Earlier_write_shows_in_the_feed_and_beside_its_lease()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        await stage.PutAsync("old", "1");
+        await stage.PutAsync("old", "2");
+        await stage.SendAsync(HttpMethod.Post, "/v1/compact", """{"revision":2}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/kv/svc?ttl=1h", "up");
+
+        await stage.ShowAsync(stage.Leader, "changes");
+        await Assertions.Expect(stage.Page.Locator(".events")).ToContainTextAsync("insert kv / svc");
+        await stage.ShowAsync(stage.Leader, "leases");
+        await Assertions.Expect(stage.Page.Locator("tbody")).ToContainTextAsync("kv/svc");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Paused_feed_resumes_where_it_stood_and_shows_only_what_is_wanted()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

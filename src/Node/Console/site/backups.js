@@ -51,7 +51,7 @@ export function mount(root) {
           },
         },
         field('Only what happened since revision', since, 'empty for a full one'),
-        h('label', { class: 'inline' }, local, ' as this node has it, without proof that nothing is missing'),
+        h('label', { class: 'inline' }, local, ' Local backup: needs no leader, but may lack the newest writes'),
         h('div', { class: 'buttons' }, take),
       ),
       history,

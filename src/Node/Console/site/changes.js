@@ -10,6 +10,7 @@ import { visible } from './shell.js';
 
 const KEPT = 300;
 const SHOWN = 200;
+const RECENT = 100;
 
 export const title = 'Changes';
 
@@ -19,7 +20,7 @@ export function mount(root, { query }) {
     inputmode: 'numeric',
     pattern: '[0-9]*',
     value: query.get('from') ?? '',
-    placeholder: 'what comes from now on',
+    placeholder: `the last ${RECENT}`,
     autocomplete: 'off',
   });
   const table = h('input', {
@@ -77,6 +78,7 @@ export function mount(root, { query }) {
   );
 
   const events = [];
+  let looksBack = !from.value;
   let [running, cursor, session, seen, frame] = [null, query.get('from') || null, null, 0, 0];
   [table, prefix, from, ...kinds.map(each => each.firstElementChild)].forEach(input =>
     input.addEventListener('change', restart),
@@ -86,9 +88,10 @@ export function mount(root, { query }) {
 
   /** Other rows are meant: what was shown is no part of it. */
   function restart(event) {
-    if (event.target === from) {
-      [cursor, session] = [from.value || null, null];
+    if (event.target === from || !from.value) {
+      [cursor, session, looksBack] = [from.value || null, null, !from.value];
       events.splice(0);
+      render();
     }
     pause();
     resume();
@@ -128,6 +131,10 @@ export function mount(root, { query }) {
         if (signal.aborted) {
           return;
         }
+        if (looksBack && failure.problem?.oldestRevision > Number(cursor)) {
+          cursor = String(failure.problem.oldestRevision);
+          continue;
+        }
         if (failure instanceof Refusal && !failure.problem.retryable) {
           refuse(failure);
           return;
@@ -145,7 +152,7 @@ export function mount(root, { query }) {
     pause();
     const oldest = failure.problem.oldestRevision;
     const goOn = next => () => {
-      [cursor, session] = [next, null];
+      [cursor, session, looksBack] = [next, null, false];
       from.value = next ?? '';
       resume();
     };
@@ -183,6 +190,14 @@ export function mount(root, { query }) {
       patience: 0,
       headers: { Accept: 'application/x-ndjson', ...(session && { 'Raft-Session': session }) },
     });
+    if (looksBack && cursor === null) {
+      // Only a response tells the newest revision.
+      cursor = String(Math.max(1, Number(answer.headers.get('Raft-Revision')) + 1 - RECENT));
+      await answer.body.cancel();
+      await stream(signal, alive);
+      return;
+    }
+    looksBack = false;
     session ??= answer.headers.get('Raft-Session');
     cursor ??= String(Number(answer.headers.get('Raft-Revision')) + 1);
     tell(`Following ${answer.headers.get('Raft-Node')}`);

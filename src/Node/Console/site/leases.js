@@ -5,11 +5,12 @@ import { linkTo } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h } from './dom.js';
 import { timeLeft } from './expiry.js';
-import { many } from './format.js';
+import { many, short } from './format.js';
 import { action, crumbs, form, grid, hashOf, head, input, lifetime, muted, named, pager } from './parts.js';
 import { raftctl, visible } from './shell.js';
 
 const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const NAMES_PERIOD = 30_000;
 
 export const title = 'Leases';
 
@@ -18,11 +19,13 @@ export function mount(root, { parts: [only] }) {
   const pages = pager(show);
   const pathOf = id => `/v1/leases/${encodeURIComponent(id)}`;
   const ttl = input('lease-ttl', { required: true, placeholder: '30s' });
+  let names = new Map();
   const list = grid(
     'Leases',
     [
       { name: 'Lease', cell: ({ id }) => h('a', { class: 'key', href: hashOf('leases', id) }, String(id)) },
       { name: 'Owner', class: 'wraps', cell: lease => visible(lease.owner ?? '–') },
+      ...(only ? [] : [{ name: 'Keys and locks', class: 'wraps', cell: lease => visible(lease.names) }]),
       { name: 'Time to live', cell: lease => lease.ttl },
       { name: 'Left', cell: left },
       {
@@ -92,10 +95,22 @@ export function mount(root, { parts: [only] }) {
         const found = await exact('GET', `/v1/leases?limit=100${pages.at === null ? '' : `&start=${pages.at}`}`, {
           signal,
         });
-        list.show(found.items, 'There is no lease.');
+        names = new Map(await Promise.all(found.items.map(async ({ id }) => [id, await namesOf(id, signal)])));
+        const leases = found.items.map(lease => ({ ...lease, names: names.get(lease.id).text }));
+        list.show(leases, 'There is no lease.');
         pages.show(found.next);
       }
     });
+  }
+
+  /** The list has no keys, so each lease costs a request, which is seldom repeated. */
+  async function namesOf(id, signal) {
+    if (performance.now() < names.get(id)?.until) {
+      return names.get(id);
+    }
+    const lease = await exact('GET', pathOf(id), { signal }).catch(() => null);
+    const all = [...(lease?.locks ?? []), ...(lease?.rows.map(row => `${row.table}/${row.key}`) ?? [])];
+    return { text: short(all.join(', '), 80) || '–', until: performance.now() + NAMES_PERIOD };
   }
 
   async function change(method, path, body, say) {

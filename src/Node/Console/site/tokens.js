@@ -9,13 +9,13 @@ import { action, badge, button, form, grid, head, input, lifetime, muted, named,
 import { raftctl, visible } from './shell.js';
 import { shown } from './token.js';
 
-const ROLES = [
-  ['read', 'read: rows and changes'],
-  ['write', 'write: also change rows'],
-  ['monitor', 'monitor: the cluster’s state'],
-  ['admin', 'admin: everything'],
-  ['site', 'site: the link of another site'],
-];
+const ROLES = {
+  read: 'reads rows and changes',
+  write: 'also changes rows',
+  monitor: 'sees the cluster’s state',
+  admin: 'may do everything',
+  site: 'links another site',
+};
 const TONES = { admin: 'bad', write: 'warn', read: 'accent', site: 'violet' };
 const USAGE_PERIOD = 5000;
 
@@ -25,7 +25,13 @@ export function mount(root) {
   const page = lifetime();
   const name = input('token-name', { required: true });
   const ttl = input('token-ttl', { placeholder: 'never' });
-  const role = select('token-role', ROLES);
+  const rights = h('span', {}, ROLES.read);
+  const role = select(
+    'token-role',
+    Object.keys(ROLES).map(each => [each]),
+    'read',
+    { onchange: () => rights.replaceChildren(ROLES[role.value]) },
+  );
   const on = h('textarea', { id: 'token-on', rows: 1, spellcheck: 'false', placeholder: 'all rows' });
   const list = grid(
     'Tokens',
@@ -92,7 +98,7 @@ export function mount(root) {
         'controls',
         make,
         field('Name', name),
-        field('Role', role),
+        field('Role', role, rights),
         field('Limited to', on, 'one a line, as orders or kv/web/'),
         field('Expires after', ttl, 'as 8h or 30d'),
         h('div', { class: 'buttons' }, h('button', { type: 'submit', class: 'primary' }, 'Make it')),
