@@ -18,6 +18,12 @@ internal struct QueryParameters
 
     private List<Parameter>? _parameters;
 
+    /// <summary>
+    /// Whether a flag may be <c>True</c> or <c>False</c>, as Python prints it. Writes reject those, so that an upgrade
+    /// never turns a program's failing <c>all=True</c> into a delete.
+    /// </summary>
+    public bool AcceptsCapitalizedFlags { get; set; }
+
     public readonly bool IsEmpty => _parameters is not { Count: > 0 };
 
     /// <summary>Reads a query.</summary>
@@ -137,6 +143,12 @@ internal struct QueryParameters
         on = false;
         if (Take(name) is not { } value)
         {
+            return null;
+        }
+
+        if (AcceptsCapitalizedFlags && value is "True" or "False")
+        {
+            on = value == "True";
             return null;
         }
 
