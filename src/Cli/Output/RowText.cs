@@ -112,7 +112,7 @@ internal static class RowText
     }
 
     /// <summary>
-    /// Formats a value losslessly as a field of a tab-separated line. Binary data becomes <c>base64:…</c>.
+    /// Formats a value as a field of a tab-separated line. Binary data becomes <c>base64:…</c>.
     /// </summary>
     internal static string Field(ReadOnlyMemory<byte> value) =>
         Utf8.IsValid(value.Span)
