@@ -13,7 +13,10 @@ namespace RaftCluster.StateMachine.Idempotency;
 /// </summary>
 public sealed record Receipt(ClientRequest Request, Outcome Outcome)
 {
-    /// <summary>No client's key has a control character. The hash in hexadecimal and the caller's key follow.</summary>
+    /// <summary>
+    /// No client's key has a control character. The caller's key follows, and only then the hash in hexadecimal,
+    /// because our clients' keys rise with time, which keeps the store's inserts together.
+    /// </summary>
     private const char KeyPrefix = '\f';
 
     /// <summary>Null unless the outcome is that of a write of shared rows.</summary>
@@ -25,7 +28,7 @@ public sealed record Receipt(ClientRequest Request, Outcome Outcome)
         }
 
         var stored = StoredOutcome.Read(record.Record.Span);
-        var key = record.Key.Span[0] == KeyPrefix ? record.Key[(1 + (2 * Hash128.Length))..] : record.Key;
+        var key = record.Key.Span[0] == KeyPrefix ? record.Key[1..^(2 * Hash128.Length)] : record.Key;
         return new(new(Encoding.UTF8.GetString(key.Span), stored.RequestHash), Portable(stored.Outcome));
     }
 
@@ -58,7 +61,7 @@ public sealed record Receipt(ClientRequest Request, Outcome Outcome)
     internal static IdempotencyOptions KeyOf(IdempotencyOptions options)
     {
         var (key, hash) = options.Request;
-        return new($"{KeyPrefix}{hash}{key}", hash, options.KeepForMs, options.KeepAtMost);
+        return new($"{KeyPrefix}{key}{hash}", hash, options.KeepForMs, options.KeepAtMost);
     }
 
     /// <summary>The outcome of an attempt that the client has sent to another site; null for none.</summary>
