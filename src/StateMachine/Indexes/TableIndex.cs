@@ -37,6 +37,10 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     public const int MaxColumns = 8;
 
     private const byte Format = 1;
+    private const int MaxCachedLength = 4 << 10;
+
+    // Every list with a filter needs its table's indexes.
+    private static readonly Decoded?[] Recent = new Decoded?[61];
 
     /// <summary>The system table of its entries.</summary>
     public string Entries { get; } = SystemTables.EntriesOf(Id);
@@ -59,8 +63,23 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     public ImmutableArray<byte[]> Duplicates { get; init; } = [];
 
     /// <summary>The indexes that a table had at a revision, by name.</summary>
-    public static ImmutableArray<TableIndex> Of(IRowReader rows, string table, long revision) =>
-        rows.Get(SystemTables.Indexes, Encoding.UTF8.GetBytes(table), revision) is { } row ? Read(row.Value.Span) : [];
+    public static ImmutableArray<TableIndex> Of(IRowReader rows, string table, long revision)
+    {
+        if (rows.Get(SystemTables.Indexes, Encoding.UTF8.GetBytes(table), revision) is not { } row)
+        {
+            return [];
+        }
+
+        ref var slot = ref Recent[row.Created % Recent.Length];
+        var decoded = Volatile.Read(ref slot);
+        if (decoded is null || !decoded.Value.Span.SequenceEqual(row.Value.Span))
+        {
+            decoded = new Decoded(row.Value, Read(row.Value.Span));
+            Volatile.Write(ref slot, row.Value.Length <= MaxCachedLength ? decoded : null);
+        }
+
+        return decoded.Indexes;
+    }
 
     /// <summary>The current indexes of all tables.</summary>
     public static IEnumerable<(string Table, TableIndex Index)> All(IRowReader rows) =>
@@ -262,4 +281,6 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
             writer.WriteKey(key);
         }
     }
+
+    private sealed record Decoded(ReadOnlyMemory<byte> Value, ImmutableArray<TableIndex> Indexes);
 }

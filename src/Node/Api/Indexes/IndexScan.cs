@@ -42,7 +42,7 @@ internal sealed class IndexScan
     // Whether the revision was already old in the first view of the read.
     private bool _isPast;
 
-    private IndexScan(TableIndex index, RangeQuery query, List<Operand> operands)
+    private IndexScan(TableIndex index, RangeQuery query, RowFilter? filter)
     {
         (_index, _query, _isOneEntry) = (index, query, index.IsUnique);
         Entries = KeyRange.All;
@@ -50,20 +50,27 @@ internal sealed class IndexScan
         var enforced = 0;
         foreach (var column in index.Columns)
         {
-            var ofColumn = operands.FindAll(operand => operand.Column == column.Name);
-            if (ofColumn.Find(static operand => operand.Comparison == Comparison.Equal) is not { } equal)
+            var equalAt = FindEqualFilter(query, column);
+            if (equalAt < 0)
             {
                 // The first column without an eq filter ends the prefix. Its bounds, such as gt, narrow the range.
                 _isInKeyOrder = _isOneEntry = false;
-                foreach (var bound in ofColumn.Where(static operand => operand.IsRangeBound))
+                for (var at = 0; at < query.Filters.Length; at++)
                 {
-                    Entries = Entries.Within(RangeOf(bound));
-                    enforced += bound.SortedLength == bound.Value.Length ? 1 : 0;
+                    if (
+                        query.Filters[at].Column == column.Name
+                        && OperandOf(filter!.Filters[at]) is { IsRangeBound: true } bound
+                    )
+                    {
+                        Entries = Entries.Within(RangeOf(bound));
+                        enforced += bound.SortedLength == bound.Value.Length ? 1 : 0;
+                    }
                 }
 
                 break;
             }
 
+            var equal = OperandOf(filter!.Filters[equalAt]);
             _prefix = [.. _prefix, .. equal.Value];
             _isOneEntry &= !IndexValue.IsNull(equal.Value);
             Entries = KeyRange.Prefix(_prefix);
@@ -72,7 +79,7 @@ internal sealed class IndexScan
 
         // StaleAt is not 0 while the index still has entries of rows that a large range delete has removed.
         IsExact =
-            enforced == operands.Count
+            enforced == query.Filters.Length
             && index.StaleAt == 0
             && query.Range is { Start.IsEmpty: true, End.IsEmpty: true };
     }
@@ -119,7 +126,7 @@ internal sealed class IndexScan
         }
 
         var indexes = TableIndex.Of(view, query.Table, revision);
-        TableIndex? index;
+        TableIndex? index = null;
         if (query.Index is { } name)
         {
             if (IndexChecks.FindReady(indexes, query.Table, name, out index) is { } problem)
@@ -134,17 +141,19 @@ internal sealed class IndexScan
         }
         else
         {
-            index = indexes
-                .Where(each =>
-                    each.State == IndexState.Ready && each.Columns.All(column => HasEqualFilter(query, column))
-                )
-                .MaxBy(static each => (each.IsUnique, each.Columns.Length));
+            foreach (var each in indexes)
+            {
+                var fits = each.State == IndexState.Ready && EqualColumns(query, each) == each.Columns.Length;
+                index = fits && (index is null || RankOf(each) > RankOf(index)) ? each : index;
+            }
         }
 
         scan = index is null
             ? ChooseNarrow(view, revision, query, filter, indexes)
-            : new IndexScan(index, query, OperandsOf(query, filter)) { _isPast = revision < view.Position.Revision };
+            : new IndexScan(index, query, filter) { _isPast = revision < view.Position.Revision };
         return null;
+
+        static int RankOf(TableIndex one) => one.Columns.Length + (one.IsUnique ? TableIndex.MaxColumns : 0);
     }
 
     /// <summary>
@@ -181,8 +190,8 @@ internal sealed class IndexScan
     )
     {
         var index = indexes
-            .Where(each => each is { State: IndexState.Ready, StaleAt: 0 } && HasEqualFilter(query, each.Columns[0]))
-            .MaxBy(each => each.Columns.TakeWhile(column => HasEqualFilter(query, column)).Count());
+            .Where(each => each is { State: IndexState.Ready, StaleAt: 0 } && EqualColumns(query, each) > 0)
+            .MaxBy(each => EqualColumns(query, each));
 
         // A range of keys may have fewer rows than the index has entries.
         if (index is null || query.Range is not { Start.IsEmpty: true, End.IsEmpty: true })
@@ -190,7 +199,7 @@ internal sealed class IndexScan
             return null;
         }
 
-        var scan = new IndexScan(index, query, OperandsOf(query, filter));
+        var scan = new IndexScan(index, query, filter);
         if (query.CountOnly && scan.IsExact)
         {
             return scan;
@@ -216,22 +225,38 @@ internal sealed class IndexScan
         return scan;
     }
 
-    private static bool HasEqualFilter(RangeQuery query, IndexColumn column) =>
-        query.Filters.Any(where => where.Comparison == Comparison.Equal && where.Column == column.Name);
+    /// <summary>How many of an index's leading columns have an <c>eq</c> filter.</summary>
+    private static int EqualColumns(RangeQuery query, TableIndex index)
+    {
+        var count = 0;
+        while (count < index.Columns.Length && FindEqualFilter(query, index.Columns[count]) >= 0)
+        {
+            count++;
+        }
 
-    private static List<Operand> OperandsOf(RangeQuery query, RowFilter? filter) =>
-        [
-            .. query.Filters.Zip(
-                filter?.Filters ?? [],
-                static (where, bound) =>
-                {
-                    // Text is set if the operand must be read as a string: in a column that can't be null, eq:null
-                    // means the text "null".
-                    var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
-                    return new Operand(where.Column, where.Comparison, IndexValue.Of(json, out var ordered), ordered);
-                }
-            ),
-        ];
+        return count;
+    }
+
+    private static int FindEqualFilter(RangeQuery query, IndexColumn column)
+    {
+        for (var at = 0; at < query.Filters.Length; at++)
+        {
+            if (query.Filters[at] is { Comparison: Comparison.Equal } where && where.Column == column.Name)
+            {
+                return at;
+            }
+        }
+
+        return -1;
+    }
+
+    private static Operand OperandOf(BoundFilter bound)
+    {
+        // Text is set if the operand must be read as a string: in a column that can't be null, eq:null means the text
+        // "null".
+        var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
+        return new Operand(bound.Comparison, IndexValue.Of(json, out var ordered), ordered);
+    }
 
     private IEnumerable<Row> EntriesAt(IRowReader view, KeyRange positions, long revision, bool descending)
     {
@@ -278,7 +303,7 @@ internal sealed class IndexScan
     /// A filter whose operand is encoded by <see cref="IndexValue"/>. <c>SortedLength</c> is the length of the part
     /// that determines its order: all of it, except for the hash of a long value.
     /// </summary>
-    private sealed record Operand(string Column, Comparison Comparison, byte[] Value, int SortedLength)
+    private readonly record struct Operand(Comparison Comparison, byte[] Value, int SortedLength)
     {
         public bool IsRangeBound => Comparison != Comparison.NotEqual && !IndexValue.IsNull(Value);
     }

@@ -1,4 +1,8 @@
 using System.Collections.Immutable;
+using System.Globalization;
+using System.IO.Hashing;
+using System.Text;
+using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
@@ -7,6 +11,8 @@ namespace RaftCluster.Node.Api;
 /// <summary>A request for a range of rows: which rows it selects, and how they are returned.</summary>
 internal sealed record RangeQuery
 {
+    public static RangeQuery Default { get; } = new();
+
     public string Table { get; init; } = TableNames.KeyValue;
 
     public ImmutableArray<Where> Filters { get; init; } = [];
@@ -32,11 +38,38 @@ internal sealed record RangeQuery
     /// <summary>The requested revision; null for the newest.</summary>
     public long? Revision { get; init; }
 
+    /// <summary>The cluster's history, to which page tokens are tied.</summary>
+    public History History { get; init; }
+
     /// <summary>
     /// The hash that a page token is bound to. Queries with the same hash return the same rows in the same order and
-    /// form.
+    /// form. The lengths in it keep adjacent texts from running together.
     /// </summary>
-    public ulong Hash { get; init; }
+    public ulong Hash
+    {
+        get
+        {
+            var text = new StringBuilder(128);
+            var culture = CultureInfo.InvariantCulture;
+            if (Table != TableNames.KeyValue)
+            {
+                text.Append(culture, $"{Table}{(Index is null ? "" : ":")}{Index}/{Filters.Length}/");
+            }
+
+            foreach (var (column, comparison, operand) in Filters)
+            {
+                text.Append(culture, $"{column.Length}/{operand.Length}/{comparison}/{column}{operand}");
+            }
+
+            text.Append(culture, $"{History.ClusterId:x16}/{History.Epoch}/{KeysOnly}/{Descending}/{Revision}/");
+            text.Append(culture, $"{Range.Start.Length}/");
+            return XxHash3.HashToUInt64([
+                .. Encoding.UTF8.GetBytes(text.ToString()),
+                .. Range.Start.Span,
+                .. Range.End.Span,
+            ]);
+        }
+    }
 
     /// <summary>The keys from <see cref="After"/> on.</summary>
     public KeyRange Rest => After is { } page ? Continue(page.Key) : Range;

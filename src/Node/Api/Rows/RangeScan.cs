@@ -31,6 +31,8 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>After so many bytes the store returns a row that does not match, so that the scan can pause.</summary>
     private const int MaxSkippedBytes = 8 << 10;
 
+    // Page tokens are bound to the query as it came, whose range an index replaces.
+    private readonly RangeQuery _requested = query;
     private RangeQuery _query = query;
     private RowForm _form = null!;
     private RowFilter? _filter;
@@ -97,7 +99,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     public void ResetScanned() => _scanned = 0;
 
     public string TokenAfter(ReadOnlyMemory<byte> key) =>
-        new PageToken(_position.Revision, _query.Hash, key, _position.Timeline).ToString();
+        new PageToken(_position.Revision, _requested.Hash, key, _position.Timeline).ToString();
 
     /// <summary>
     /// Rejects a page token whose revision was lost in a rollback, and now stands for other rows. The read has already

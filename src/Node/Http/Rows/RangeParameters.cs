@@ -1,7 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
-using System.IO.Hashing;
-using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
@@ -40,7 +37,7 @@ internal static class RangeParameters
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(in QueryParameters query, string table, History? history, out RangeQuery range)
     {
-        range = new RangeQuery();
+        range = RangeQuery.Default;
         var keys = false;
         var count = false;
         var descending = false;
@@ -90,19 +87,7 @@ internal static class RangeParameters
     /// <summary>Ties a query's page tokens to the cluster's history, and checks the token that it has.</summary>
     public static Problem? Bind(ref RangeQuery range, History history)
     {
-        var source = range.Index is null ? range.Table : $"{range.Table}:{range.Index}";
-        range = range with
-        {
-            Hash = HashOf(
-                source,
-                range.Filters,
-                range.Range,
-                range.KeysOnly,
-                range.Descending,
-                range.Revision,
-                history
-            ),
-        };
+        range = range with { History = history };
         return range.After is { } page && !range.Accepts(page)
             ? Problem.Malformed(
                 "after",
@@ -194,50 +179,5 @@ internal static class RangeParameters
         return filters.Length <= MaxFilters
             ? null
             : Problem.Malformed("where", $"where is specified more than {MaxFilters} times");
-    }
-
-    /// <summary>
-    /// A hash of the query, except its limit. A page token carries it, so that the token is rejected with another query
-    /// or history. The lengths in it keep adjacent texts from running together.
-    /// </summary>
-    private static ulong HashOf(
-        string table,
-        ImmutableArray<Where> filters,
-        KeyRange range,
-        bool keys,
-        bool descending,
-        long? revision,
-        History history
-    )
-    {
-        var hash = new XxHash3();
-        if (table != TableNames.KeyValue)
-        {
-            hash.Append(Encoding.UTF8.GetBytes($"{table}/{filters.Length}/"));
-        }
-
-        foreach (var where in filters)
-        {
-            hash.Append(
-                Encoding.UTF8.GetBytes(
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"{where.Column.Length}/{where.Text.Length}/{where.Comparison}/{where.Column}{where.Text}"
-                    )
-                )
-            );
-        }
-
-        hash.Append(
-            Encoding.ASCII.GetBytes(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{history.ClusterId:x16}/{history.Epoch}/{keys}/{descending}/{revision}/{range.Start.Length}/"
-                )
-            )
-        );
-        hash.Append(range.Start.Span);
-        hash.Append(range.End.Span);
-        return hash.GetCurrentHashAsUInt64();
     }
 }

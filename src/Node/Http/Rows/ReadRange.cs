@@ -16,7 +16,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
     public static ValueTask RespondAsync(Call call)
     {
         var problem = TablePath.Read(call, out var table);
-        RangeQuery query = new();
+        var query = RangeQuery.Default;
 
         // A node on a new disk learns its history only while the read waits at the gate.
         var knowsHistory = call.Api.Consensus.SessionNonce is not null;

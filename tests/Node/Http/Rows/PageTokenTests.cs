@@ -13,6 +13,23 @@ public sealed class PageTokenTests
     );
 
     [Fact]
+    public void Hash_of_a_query_is_that_of_earlier_releases()
+    {
+        var query = new RangeQuery
+        {
+            Table = "t",
+            Index = "i",
+            Filters = [RaftCluster.Node.Core.Tables.Where.Parse("n:eq:10")!],
+            Range = new("a"u8.ToArray(), "b"u8.ToArray()),
+            Descending = true,
+            History = new(ClusterId: 255, Epoch: 2),
+        };
+
+        var hashed = "t:i/1/1/2/Equal/n1000000000000000ff/2/False/True//1/ab"u8;
+        Assert.Equal(System.IO.Hashing.XxHash3.HashToUInt64(hashed), query.Hash);
+    }
+
+    [Fact]
     public void Token_is_written_as_ever()
     {
         var text = new PageToken(18342, 0x0123456789abcdef, "a/1"u8.ToArray()).ToString();
