@@ -84,4 +84,6 @@ public static class SystemTables
 
     /// <summary>The table with the entries of an index.</summary>
     internal static string EntriesOf(long index) => FormattableString.Invariant($"$index.{index}");
+
+    internal static bool HasEntries(ReadOnlySpan<byte> table) => table.StartsWith("$index."u8);
 }

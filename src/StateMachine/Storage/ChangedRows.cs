@@ -12,6 +12,9 @@ internal sealed class ChangedRows : IPastRows
     /// <summary>With more changes than this, the history is scanned instead.</summary>
     private const int MaxChanges = 16_384;
 
+    /// <summary>Passing over a step of an index's sweep costs about as much as reading this many changes.</summary>
+    private const int ChangesPerSweepStep = 8;
+
     private readonly HistoryLookup _history;
 
     // The keys of the changed rows, with their table, in the order of the scan.
@@ -53,11 +56,13 @@ internal sealed class ChangedRows : IPastRows
     /// <param name="from">The first row key, which is a key with its table in front.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision whose versions are wanted.</param>
+    /// <param name="skipsStale">Whether the range is of index entries, and stale ones may be left out.</param>
     public static List<ReadOnlyMemory<byte>>? TryFindKeys(
         ReadView view,
         ReadOnlySpan<byte> from,
         ReadOnlySpan<byte> to,
-        long revision
+        long revision,
+        bool skipsStale
     )
     {
         if (view.Position.Revision - revision > MaxChanges || revision < view.Database.RecentFrom)
@@ -66,7 +71,7 @@ internal sealed class ChangedRows : IPastRows
         }
 
         var found = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
-        if (!TryCollect(view, from, to, revision, found))
+        if (!TryCollect(view, from, to, revision, skipsStale, found))
         {
             return null;
         }
@@ -116,6 +121,7 @@ internal sealed class ChangedRows : IPastRows
         ReadOnlySpan<byte> from,
         ReadOnlySpan<byte> to,
         long revision,
+        bool skipsStale,
         HashSet<ReadOnlyMemory<byte>> found
     )
     {
@@ -129,14 +135,15 @@ internal sealed class ChangedRows : IPastRows
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             var changes = new ChangeReader(cursor.Value);
-            changesLeft -= (int)Math.Min(changes.Count, MaxChanges + 1);
+            var isSkipped = skipsStale && IsSweepStep(changes);
+            changesLeft -= isSkipped ? ChangesPerSweepStep : (int)Math.Min(changes.Count, MaxChanges + 1);
             if (changesLeft < 0)
             {
                 view.Database.RecentFrom = revision + 1;
                 return false;
             }
 
-            while (changes.Next())
+            while (!isSkipped && changes.Next())
             {
                 if (changes.Kind == ChangeOperation.Clear)
                 {
@@ -146,6 +153,8 @@ internal sealed class ChangedRows : IPastRows
                         return false;
                     }
 
+                    // Later sweeps may remove entries that were not yet stale at the revision.
+                    skipsStale = false;
                     continue;
                 }
 
@@ -162,6 +171,10 @@ internal sealed class ChangedRows : IPastRows
 
         return true;
     }
+
+    /// <summary>Whether a revision removes stale index entries. Any other changes a row before its entries.</summary>
+    private static bool IsSweepStep(ChangeReader changes) =>
+        changes.Next() && changes.Kind == ChangeOperation.Delete && SystemTables.HasEntries(changes.Table);
 
     /// <summary>Whether the range that a change has cleared overlaps a range of row keys.</summary>
     private static bool Overlaps(in ChangeReader clear, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)

@@ -134,7 +134,13 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
         }
 
         AddPartUpTo(to);
-        _changedKeys = IsPast && parts.Count > 0 ? ChangedRows.TryFindKeys(view, from, to, revision) : null;
+        if (IsPast && parts.Count > 0)
+        {
+            var skipsStale = SkipsStale && SystemTables.HasEntries(RowKey.TableOf(from));
+            _changedKeys = ChangedRows.TryFindKeys(view, from, to, revision, skipsStale);
+            _hasSkippedStale |= skipsStale && _changedKeys is not null;
+        }
+
         return parts;
 
         void AddPartUpTo(byte[] end)

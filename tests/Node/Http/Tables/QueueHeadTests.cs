@@ -182,6 +182,24 @@ public sealed class QueueHeadTests
         Assert.Equal(1202, view.List(entries, KeyRange.All, old - 1, descending: false).Count());
     }
 
+    [Fact]
+    public async Task First_list_at_an_old_revision_leaves_out_only_stale_entries()
+    {
+        await using var node = await StartWithStaleEntriesAsync(unique: false);
+        var old = node.Store.Applied.Revision;
+        await node.SendAsync("DELETE", "/v1/tables/t/rows/a");
+        await node.FinishAsync();
+
+        using var view = node.Store.Read();
+        var entries = TableIndex.All(view).Single().Index.Entries;
+        Assert.Equal(2, view.List(entries, KeyRange.All, old, descending: false).Count());
+
+        await node.FillAsync("s", 1200, at => $$"""{"n":{{at}}}""");
+        await node.SendAsync("DELETE", "/v1/tables/t/rows?all=true");
+        await node.FinishAsync();
+        Assert.Equal("a z", await node.KeysAsync($"index=n&rev={old}"));
+    }
+
     /// <summary>The index <c>n</c> has the rows a and z, and the entries of a large delete between them.</summary>
     private static async Task<TestNode> StartWithStaleEntriesAsync(bool unique)
     {
