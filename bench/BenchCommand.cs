@@ -20,6 +20,7 @@ internal static partial class BenchCommand
         {
             CostBesideEtcd(),
             TablesBesidePostgres(),
+            EveryOperation(),
             SignInCost(),
             WholeSuite(),
             Growth(),

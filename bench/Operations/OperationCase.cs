@@ -1,0 +1,50 @@
+using System.Text.RegularExpressions;
+
+namespace RaftCluster.Bench.Operations;
+
+/// <summary>What a request is for. Each value is the character that marks its line.</summary>
+internal enum StepKind
+{
+    Round = 0,
+    Preparation = '+',
+    UpToLimit = '?',
+    Largest = '!',
+    LeftOut = '-',
+}
+
+internal sealed record OperationStep(StepKind Kind, int Times, string Method, string Path, string Body);
+
+/// <summary>A case of <c>operations.txt</c>, which explains the syntax.</summary>
+/// <param name="Name">Its name, for <c>--only</c>.</param>
+/// <param name="Divisor">A costly case gets the rounds divided by this.</param>
+/// <param name="Steps">Its requests, in order.</param>
+internal sealed partial record OperationCase(string Name, int Divisor, List<OperationStep> Steps)
+{
+    public static List<OperationCase> ReadAll()
+    {
+        using var text = new StreamReader(typeof(OperationCase).Assembly.GetManifestResourceStream("operations.txt")!);
+        List<OperationCase> cases = [];
+        while (text.ReadLine() is { } line)
+        {
+            if (line is ['=', ..])
+            {
+                var words = line[2..].Split(" /");
+                cases.Add(new OperationCase(words[0], NumberOrOne(words.ElementAtOrDefault(1)), []));
+            }
+            else if (line is [not '#', ..])
+            {
+                var parts = Request().Match(line).Groups;
+                var kind = parts[1].Success ? (StepKind)line[0] : StepKind.Round;
+                cases[^1]
+                    .Steps.Add(new(kind, NumberOrOne(parts[2].Value), parts[3].Value, parts[4].Value, parts[5].Value));
+            }
+        }
+
+        return cases;
+    }
+
+    private static int NumberOrOne(string? text) => string.IsNullOrEmpty(text) ? 1 : int.Parse(text, provider: null);
+
+    [GeneratedRegex(@"^(?:([-+?!])(\d*) )?(\w+) (\S+) ?(.*)$")]
+    private static partial Regex Request();
+}
