@@ -281,7 +281,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         Lists.Set(lease, new RowId(Utf8(table), key.ToArray()), listed: false);
 
     public IReadOnlyList<RowName> RowsOfLease(long lease) =>
-        [.. Lists.RowsOf(lease).Select(row => new RowName(Encoding.UTF8.GetString(row.Table), row.Key))];
+        [.. Lists.RowsOf(lease).Select(row => new RowName(Names.Of(row.Table), row.Key))];
 
     /// <summary>
     /// Drops history: raises the floor (the oldest readable revision), at most to the revision before this transaction.

@@ -18,11 +18,14 @@ internal sealed class LeaseIndex
     /// <summary>The snapshot handle that makes a cursor read the newest state.</summary>
     private const nint NoSnapshot = 0;
 
+    /// <summary>Clearing a dictionary costs its capacity, so a large entry must not leave a large one.</summary>
+    private const int KeptCapacity = 1024;
+
     private readonly Database _database;
     private readonly EntryBatch _batch;
 
     // The current entry's changes, which are not in the database yet: true if a key is added, false if removed.
-    private readonly SortedDictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
+    private readonly Dictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
 
     // A cache of row counts by lease. CountOf scans a lease's rows once, and Set keeps the count current.
     private readonly Dictionary<long, long> _counts = [];
@@ -100,24 +103,38 @@ internal sealed class LeaseIndex
         var to = new byte[LeaseLength];
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
-        var keys = new SortedSet<byte[]>(KeysByBytes.Instance);
+
+        // The caller usually removes them all. Keeping the count would cost a lookup for each, and a recount only
+        // another scan like this one.
+        _counts.Remove(lease);
+        List<RowId> rows = [];
         using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from, to))
         {
+            var pending = _pending.GetAlternateLookup<ReadOnlySpan<byte>>();
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
-                keys.Add(cursor.Key.ToArray());
+                if (!pending.ContainsKey(cursor.Key))
+                {
+                    rows.Add(ToRowId(RowKeyOf(cursor.Key)));
+                }
             }
         }
 
+        var stored = rows.Count;
         foreach (var (key, listed) in _pending)
         {
-            if (key.AsSpan().StartsWith(from))
+            if (listed && key.AsSpan().StartsWith(from))
             {
-                AddOrRemove(keys, key, listed);
+                rows.Add(ToRowId(RowKeyOf(key)));
             }
         }
 
-        return [.. keys.Select(static key => ToRowId(RowKeyOf(key)))];
+        if (rows.Count > stored)
+        {
+            rows.Sort(RowId.Order);
+        }
+
+        return rows;
     }
 
     /// <summary>The rows of a range that are on leases, with their lease ids, ordered by lease.</summary>
@@ -158,7 +175,11 @@ internal sealed class LeaseIndex
     }
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
-    public void Clear() => _pending.Clear();
+    public void Clear()
+    {
+        _pending.Clear();
+        _pending.TrimExcess(KeptCapacity);
+    }
 
     /// <summary>Applies one of the current entry's changes to keys that were read from the database.</summary>
     private static void AddOrRemove(SortedSet<byte[]> keys, byte[] key, bool listed)

@@ -236,10 +236,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             {
                 AddBytesRead(cursor.Key.Length);
                 var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
-                yield return new RowName(
-                    Encoding.UTF8.GetString(RowKey.TableOf(rowKey)),
-                    RowKey.KeyOf(rowKey).ToArray()
-                );
+                yield return new RowName(Names.Of(RowKey.TableOf(rowKey)), RowKey.KeyOf(rowKey).ToArray());
             }
         }
         finally
