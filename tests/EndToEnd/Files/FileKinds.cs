@@ -7,6 +7,8 @@ internal static partial class FileKinds
 {
     public const string Root = ".";
 
+    public const string AccessJournal = "store/access.journal";
+
     private const string OldestSegment = "log/oldest.log";
 
     /// <summary>What a node needs for its rows, its votes or its members.</summary>
@@ -23,7 +25,7 @@ internal static partial class FileKinds
         .. "lock pid probe audit.jsonl drained first-write configuration.index log.synced log.committed".Split(' '),
         .. "log/spare.tmp damaged.N before-epoch-N backups backup-journal backup-recipients.shaN".Split(' '),
         .. "leaderless.made leaderless.history leaderless/log.synced leaderless/log/spare.tmp".Split(' '),
-        "store/access.journal",
+        AccessJournal,
         .. InBothStores("IDENTITY LOCK LOG LOG.old.N OPTIONS-N N.log"),
     ];
 

@@ -63,6 +63,7 @@ public sealed class FileSweepTests
         var found = FileKinds.In(swept.First.Settings.Data).Keys;
         Assert.Empty(found.Except(FileKinds.Vital).Except(FileKinds.Auxiliary));
         Assert.Empty(FileKinds.Vital.Except(found).Except(victims == Victims.SingleNode ? ["store.current"] : []));
+        Assert.Contains(FileKinds.AccessJournal, found);
         _search.Print(
             $"{victims} has no {string.Join(", ", FileKinds.Vital.Concat(FileKinds.Auxiliary).Except(found))}"
         );

@@ -57,6 +57,11 @@ internal sealed class SweptCluster(TestCluster cluster, Victims affected)
         await cluster.ReadyAsync();
         await ElectAsync();
         await FillAsync(NodeClient.Row("filler"), count: 3);
+        await Eventually.HoldsAsync(
+            "a token is created, which only the journal of access changes and the log have",
+            async () =>
+                await KnownRows.TrySendAsync(First, "/v1/tokens/app", """{"role":"read"}""") is { Status: < 300 }
+        );
         await Rows.WriteAsync(First, "logged");
         await cluster.SameStateAsync(Rows.Revision);
         await Eventually.HoldsAsync(

@@ -62,6 +62,7 @@ internal sealed class NodeClient : IDisposable
                 || target.StartsWith("/v1/issuers/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/tables/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/sites/", StringComparison.Ordinal)
+                || target.StartsWith("/v1/tokens/", StringComparison.Ordinal)
             )
             {
                 request.Content.Headers.ContentType = new("application/json");
