@@ -115,7 +115,7 @@ groups:
           summary: '{{ $labels.instance }} needs more than 100 ms to get its log to the disk, one time in a hundred'
           runbook: docs/runbooks/RaftClusterSlowLogSync.md
       - alert: RaftClusterDiskStalled
-        expr: 'raftcluster_disk_stalled == 1 or min without (check) (raftcluster_health_check{check="store"}) == 0'
+        expr: '(raftcluster_disk_stalled == 1 or min without (check) (raftcluster_health_check{check="store"}) == 0) unless on (job, instance) raftcluster_is_replica == 1'
         for: 15s
         labels:
           severity: critical
@@ -147,13 +147,21 @@ groups:
           summary: 'writes of {{ $labels.job }} take more than half a second to be committed, one time in a hundred'
           runbook: docs/runbooks/RaftClusterSlowCommits.md
       - alert: RaftClusterDiskLow
-        expr: 'raftcluster_disk_low == 1'
+        expr: 'raftcluster_disk_low == 1 unless on (job, instance) raftcluster_is_replica == 1'
         for: 0s
         labels:
           severity: critical
         annotations:
           summary: 'the disk of {{ $labels.instance }} is below its reserve: only writes that free space are accepted'
           runbook: docs/runbooks/RaftClusterDiskLow.md
+      - alert: RaftClusterReplicaDiskFault
+        expr: '(raftcluster_disk_low == 1 or raftcluster_disk_stalled == 1 or min without (check) (raftcluster_health_check{check="store"}) == 0 or raftcluster_scrub_damaged == 1) and on (job, instance) raftcluster_is_replica == 1'
+        for: 15s
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the disk of the read replica {{ $labels.instance }} is low, stalled or corrupt'
+          runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
       - alert: RaftClusterDiskFilling
         expr: 'raftcluster_disk_free_bytes < 0.5 * raftcluster_disk_size_bytes and predict_linear(raftcluster_disk_free_bytes[1h], 4 * 3600) < raftcluster_disk_reserve_bytes + raftcluster_disk_working_bytes'
         for: 15m
@@ -211,7 +219,7 @@ groups:
           summary: 'RocksDB of {{ $labels.instance }} holds writes back'
           runbook: docs/runbooks/RaftClusterStoreStalled.md
       - alert: RaftClusterDamaged
-        expr: 'raftcluster_scrub_damaged == 1'
+        expr: 'raftcluster_scrub_damaged == 1 unless on (job, instance) raftcluster_is_replica == 1'
         for: 1m
         labels:
           severity: critical

@@ -516,6 +516,72 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterDiskLow
         exp_alerts: []
+  - name: RaftClusterReplicaDiskFault fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_disk_low{job="raftcluster",instance="r1:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_disk_stalled{job="raftcluster",instance="r2:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_scrub_damaged{job="raftcluster",instance="r3:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_disk_low{job="raftcluster",instance="r3:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="r1:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="r2:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="r3:8001"}'
+        values: '1x40'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterDiskLow
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: RaftClusterDiskStalled
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: RaftClusterDamaged
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: RaftClusterReplicaDiskFault
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'r1:8001'
+            exp_annotations:
+              summary: 'the disk of the read replica r1:8001 is low, stalled or corrupt'
+              runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'r2:8001'
+            exp_annotations:
+              summary: 'the disk of the read replica r2:8001 is low, stalled or corrupt'
+              runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'r3:8001'
+            exp_annotations:
+              summary: 'the disk of the read replica r3:8001 is low, stalled or corrupt'
+              runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
+  - name: RaftClusterReplicaDiskFault stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_disk_low{job="raftcluster",instance="n1:8001"}'
+        values: '1x40'
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="n1:8001"}'
+        values: '0x40'
+      - series: 'raftcluster_disk_low{job="raftcluster",instance="r1:8001"}'
+        values: '0x40'
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="r1:8001"}'
+        values: '1x40'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterReplicaDiskFault
+        exp_alerts: []
   - name: RaftClusterDiskFilling fires
     interval: 1m
     input_series:

@@ -249,7 +249,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     /// <exception cref="FormatException">The row is unreadable.</exception>
     private Dictionary<string, string?> Read(string key, string path, RowValue value, ConfigurationRows before)
     {
-        var settings = RowReader.Read(path, value);
+        var settings = RowReader.Read(path, value, isText: path.Length > 0 && _source.TextSettings.Contains(path));
         if (settings.Doubt is not { } doubt)
         {
             return settings.Values;

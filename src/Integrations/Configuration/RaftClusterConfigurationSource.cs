@@ -47,6 +47,12 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
     public bool Strict { get; set; }
 
     /// <summary>
+    /// The settings, such as <c>Search:Filter</c>, whose rows are plain text and are never parsed as JSON. A text such
+    /// as <c>["a" or "b"]</c> otherwise counts as JSON with a typo.
+    /// </summary>
+    public ISet<string> TextSettings { get; } = new HashSet<string>(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>
     /// Whether an array under a longer key overrides that of a shorter key item by item, as a second JSON file does.
     /// Otherwise it replaces the whole array.
     /// </summary>

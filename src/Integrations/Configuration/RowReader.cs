@@ -42,7 +42,7 @@ internal static class RowReader
 
     /// <summary>Returns the settings in a row, by their paths.</summary>
     /// <exception cref="FormatException">The row is no text, or broken JSON.</exception>
-    internal static RowSettings Read(string path, RowValue row)
+    internal static RowSettings Read(string path, RowValue row, bool isText = false)
     {
         var text = Text(row.Value);
         string? doubt = null;
@@ -53,7 +53,7 @@ internal static class RowReader
             || JsonHeuristics.BeginsAsJson(text)
             || row.ContentType?.Contains("json", StringComparison.OrdinalIgnoreCase) == true;
         var resemblesJson = JsonHeuristics.ResemblesJson(text);
-        if (mustBeJson || resemblesJson || JsonHeuristics.MayBeJson(text))
+        if (!isText && (mustBeJson || resemblesJson || JsonHeuristics.MayBeJson(text)))
         {
             try
             {

@@ -5,6 +5,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Operations.Metrics;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Connections;
 
@@ -12,7 +13,7 @@ namespace RaftCluster.Node.Host;
 
 /// <summary>
 /// A temporary HTTP server for a node that waits to join. It reports that the node is alive, so that no supervisor
-/// kills it, and rejects all other requests.
+/// kills it. A read replica also tells Prometheus what it is. All other requests are rejected.
 /// </summary>
 internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) : IDisposable
 {
@@ -65,6 +66,18 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
         var why = $"this node waits until the cluster lets it join: {Reason}";
         response.Headers[HeaderNames.Node] = options.Node;
         response.Headers.CacheControl = "no-store";
+        if (options.Replica && path == "/metrics")
+        {
+            // A failed scrape would fire the critical alert for a lost voter. No token can be checked before the join,
+            // so the page has only these constants.
+            response.ContentType = "text/plain; version=0.0.4; charset=utf-8";
+            await response.WriteAsync(
+                $"{Series.IsReplica.Name} 1\n{Series.HasLeader.Name} 0\n",
+                context.RequestAborted
+            );
+            return;
+        }
+
         response.StatusCode = isLiveness ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         if (!isLiveness)
         {

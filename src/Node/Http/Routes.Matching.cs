@@ -49,8 +49,8 @@ internal static partial class Routes
         );
     }
 
-    /// <summary>The member that a path names. It is not decoded, because a valid name needs no escapes.</summary>
-    public static string MemberOf(Call call) => call.Target.Path[MemberRoot.Length..];
+    /// <summary>The member that a path names.</summary>
+    public static string MemberOf(Call call) => PercentEncoding.DecodeName(call.Target.Path.AsSpan(MemberRoot.Length));
 
     /// <summary>The row's key: the percent-decoded tail of the path.</summary>
     /// <returns>The error; null if it is valid.</returns>

@@ -99,6 +99,20 @@ public sealed class ConfigurationTests : NodeTests
     }
 
     [Fact]
+    public async Task Row_of_a_text_setting_is_never_parsed_as_JSON()
+    {
+        await PutAsync("config/app/Search/Filter", """["a" or "b"]""");
+        await PutAsync("config/app/Search/Tags", """["a"]""");
+        using var configuration = Load(configure: source => source.TextSettings.Add("search:filter"));
+        Assert.Equal(("""["a" or "b"]""", "a"), (configuration["Search:Filter"], configuration["Search:Tags:0"]));
+
+        await PutAsync("config/app/Search/Filter", """["a"]""");
+
+        await Eventually.HoldsAsync("the new text", () => configuration["Search:Filter"] == """["a"]""");
+        Assert.Empty(_errors);
+    }
+
+    [Fact]
     public async Task Typo_keeps_the_settings_of_a_document_and_a_text_changes()
     {
         await PutAsync("config/app/Mail", """{"Port":25}""");

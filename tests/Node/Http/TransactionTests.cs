@@ -253,6 +253,29 @@ public sealed class TransactionTests
         Assert.Equal(number, (await node.GetAsync("/v1/kv/n")).Text);
     }
 
+    [Theory]
+    [InlineData("1e9223372036854775808", "gt", "9e400")]
+    [InlineData("-1.5E+92233720368547758080", "lt", "-9e400")]
+    [InlineData("1e-9999999999999999999", "lt", "1e-400")]
+    [InlineData("1e-9999999999999999999", "gt", "0")]
+    [InlineData("0e9999999999999999999", "eq", "0")]
+    [InlineData("1e00000000000000000002", "eq", "100")]
+    public async Task Huge_exponent_compares_exactly_and_is_rejected_as_an_operand(
+        string stored,
+        string op,
+        string operand
+    )
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.PutAsync("n", stored);
+
+        var compared = await TransactAsync(node, $$"""{"if":[{"key":"n","op":"{{op}}","value":{{operand}}}]}""");
+        var rejected = await TransactAsync(node, """{"if":[{"key":"n","value":1e9223372036854775809}]}""");
+
+        Assert.True(compared.Json.GetProperty("succeeded").GetBoolean());
+        Assert.Equal(400, rejected.Status);
+    }
+
     [Fact]
     public async Task Transaction_goes_through_a_follower()
     {

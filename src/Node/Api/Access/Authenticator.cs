@@ -274,6 +274,7 @@ internal sealed class Authenticator(
                 Expires = token.Expires,
                 Limits = token.Limits,
                 Without = token.Without,
+                IsRoleImplicit = token.IsRoleImplicit,
             };
             var roles = token.Roles.Select(role => role.Find(rows)).ToList();
             if (roles.Count > 0)

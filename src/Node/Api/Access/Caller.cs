@@ -34,6 +34,9 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>Whether it is another site, which forwards its clients' requests to the home of their rows.</summary>
     public bool IsSite { get; init; }
 
+    /// <inheritdoc cref="TokenRow.IsRoleImplicit"/>
+    public bool IsRoleImplicit { get; init; }
+
     /// <summary>When its token expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 

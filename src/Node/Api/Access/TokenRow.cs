@@ -33,6 +33,14 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     public PasswordSalt? Password { get; init; }
 
     /// <summary>
+    /// Whether it may monitor only because every user of etcd's API may, and was not granted that role.
+    /// </summary>
+    public bool IsRoleImplicit { get; init; }
+
+    /// <summary>The value of <see cref="IsRoleImplicit"/> in a row without it. Only etcd's API stores a salt.</summary>
+    private bool IsRoleImplicitByDefault => Right == Right.Monitor && Password is not null;
+
+    /// <summary>
     /// The oldest entry format whose readers understand it, which is that of the newest feature that it uses. It must
     /// not be stored before all members have that format: an older node exits when it reads a role that it does not
     /// know.
@@ -78,7 +86,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         var root = json.RootElement;
         var on = root.TryGetProperty("on", out var list) ? list.EnumerateArray().Select(ReadStoredScope) : [];
         var reader = new ObjectReader(root);
-        return new TokenRow(
+        var token = new TokenRow(
             Rights.Read(root.GetProperty("role").GetString())
                 ?? throw new ExpectationException("a stored token has a role"),
             [.. on],
@@ -94,6 +102,12 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
             Password = root.TryGetProperty("salt", out var salt)
                 ? new(salt.GetString()!, root.GetProperty("rounds").GetInt32())
                 : null,
+        };
+        return token with
+        {
+            IsRoleImplicit = root.TryGetProperty("implicit", out var flag)
+                ? flag.GetBoolean()
+                : token.IsRoleImplicitByDefault,
         };
     }
 
@@ -113,6 +127,11 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
             {
                 json.WriteString("salt", password.Salt);
                 json.WriteNumber("rounds", password.Rounds);
+            }
+
+            if (IsRoleImplicit != IsRoleImplicitByDefault)
+            {
+                json.WriteBoolean("implicit", IsRoleImplicit);
             }
 
             if (!Roles.IsEmpty)

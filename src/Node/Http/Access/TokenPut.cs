@@ -86,6 +86,12 @@ internal static class TokenPut
             reader.Fail("limits", TokenChange.NotForSites);
         }
 
+        var isRoleImplicit = reader.Flag("implicit");
+        if (isRoleImplicit && right != Right.Monitor)
+        {
+            reader.Fail("implicit", "applies only to the role monitor");
+        }
+
         reader.End();
         if (reader.Fault is not null)
         {
@@ -98,6 +104,7 @@ internal static class TokenPut
             Expires = expires,
             Limits = limits,
             Without = without,
+            IsRoleImplicit = isRoleImplicit,
         };
         return null;
     }

@@ -57,6 +57,7 @@ internal static class TokenSpec
                 Optional("ttl", Text, "How long it is valid, from 1s to 365d, such as 8h. Use it instead of expires."),
                 Optional("limits", LimitSpec.Limits),
                 Optional("without", LimitSpec.Without),
+                Optional("implicit", Bool, "Marks an exported etcd user without a role, which can't read the log."),
                 Optional(
                     "sha256",
                     Hex(digits: 64),

@@ -42,6 +42,12 @@ internal static class NodeView
             return call.RejectAsync(limited.OutOfScope("the log, which names others' keys, tokens and addresses"));
         }
 
+        if (call.Caller is { IsRoleImplicit: true } user)
+        {
+            var detail = $"the user '{user.Name}' was granted no role: grant it monitor to let it read the log";
+            return call.RejectAsync(new Problem(ProblemCode.Forbidden, detail));
+        }
+
         var linesText = call.Query.Take("lines");
 
         // By default, all lines that the node retains. Numbers.Read returns null for a value outside the range.

@@ -12,7 +12,11 @@ internal static class LeasePath
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out long id)
     {
-        var number = Numbers.Read(call.Target.Path[Root.Length..], min: 1, max: long.MaxValue);
+        var number = Numbers.Read(
+            PercentEncoding.DecodeName(call.Target.Path.AsSpan(Root.Length)),
+            min: 1,
+            max: long.MaxValue
+        );
         id = number ?? 0;
         return number is null ? Problem.Malformed("id", "id is not a lease: an integer from 1 is expected") : null;
     }

@@ -54,6 +54,11 @@ internal static class PercentEncoding
         }
     }
 
+    /// <summary>Decodes a name or an id in a path, which the caller then validates.</summary>
+    /// <returns>The text itself when an escape is malformed, because no valid name has a percent sign.</returns>
+    public static string DecodeName(ReadOnlySpan<char> text) =>
+        text.Contains('%') && Decode(text) is { } bytes ? Encoding.UTF8.GetString(bytes) : text.ToString();
+
     /// <summary>Decodes a name or a value of a query, in which <c>+</c> is a space.</summary>
     /// <returns>Null when an escape is malformed or the text is not UTF-8.</returns>
     public static string? DecodeQuery(ReadOnlySpan<char> text)

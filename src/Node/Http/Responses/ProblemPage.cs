@@ -15,7 +15,7 @@ internal static class ProblemPage
             return call.RejectAsync(problem);
         }
 
-        var name = call.Target.Path[Root.Length..];
+        var name = PercentEncoding.DecodeName(call.Target.Path.AsSpan(Root.Length));
         foreach (var code in Enum.GetValues<ProblemCode>())
         {
             var (text, title) = HttpCodes.Text(code);

@@ -46,6 +46,43 @@ public sealed class RoleTests : IAsyncLifetime
         File.Delete(_file);
     }
 
+    [Theory]
+    [InlineData(Secret)]
+    [InlineData("salted")]
+    public async Task User_reads_the_log_only_while_it_is_granted_a_built_in_role(string password)
+    {
+        await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = password });
+        var signedIn = await _node.SendAsync(
+            "POST",
+            "/v3/auth/authenticate",
+            $$"""{"name":"bob","password":"{{password}}"}"""
+        );
+        var bearer = $"Authorization: Bearer {signedIn.Json.GetProperty("token").GetString()}";
+        Assert.Equal((403, 200), (await StatusAsync("/v1/node/log"), await StatusAsync("/v1/members")));
+
+        foreach (var role in (string[])["monitor", "read"])
+        {
+            await DoAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = "bob", Role = role });
+            Assert.Equal(200, await StatusAsync("/v1/node/log"));
+            await DoAsync("UserRevokeRole", new AuthUserRevokeRoleRequest { Name = "bob", Role = role });
+            Assert.Equal(403, await StatusAsync("/v1/node/log"));
+        }
+
+        async Task<int> StatusAsync(string path) => (await _node.GetAsync(path, bearer)).Status;
+    }
+
+    [Fact]
+    public async Task Imported_user_without_a_role_does_not_read_the_log()
+    {
+        const string AsAdmin = $"Authorization: Bearer {Admin}";
+        var exported = await _node.GetAsync("/v1/tables/$tokens/rows/ann", AsAdmin);
+
+        var imported = await _node.SendAsync("PUT", "/v1/tokens/copy", exported.Text, AsAdmin);
+
+        Assert.Equal(201, imported.Status);
+        Assert.Equal(403, (await _node.GetAsync("/v1/node/log", $"Authorization: Bearer copy.{Secret}")).Status);
+    }
+
     [Fact]
     public async Task Each_range_has_its_own_right_and_ranges_of_several_roles_join()
     {

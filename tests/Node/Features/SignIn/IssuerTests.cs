@@ -10,6 +10,20 @@ namespace RaftCluster.Tests.Node.Features.SignIn;
 public sealed class IssuerTests : SignInFixture
 {
     [Fact]
+    public async Task Name_in_the_path_is_percent_decoded()
+    {
+        await ExpectAsync(
+            201,
+            $"PUT /v1/issuers/my%2Dshop {Definition("{'issuer':'https://shop.example','keys':" + Provider.Jwks + "}")}"
+        );
+
+        Assert.Equal(
+            "my-shop",
+            (await ExpectAsync(200, "GET /v1/issuers/my-shop")).Json.GetProperty("name").GetString()
+        );
+    }
+
+    [Fact]
     public async Task Invalid_definition_is_rejected_with_its_field()
     {
         string[] scopes =

@@ -27,6 +27,25 @@ public sealed class MembersTests
         Assert.Equal((status, code), (answer.Status, answer.Code));
     }
 
+    [Theory]
+    [InlineData("n%2D1", "n-1")]
+    [InlineData("n%252D1", null)]
+    [InlineData("n%2", null)]
+    public async Task Name_in_the_path_is_percent_decoded_once(string sent, string? name)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        string? removed = null;
+        node.Consensus.AnswerToChange = change =>
+        {
+            removed = change.Id;
+            return new MembershipResponse.Done(ConfigurationAt.Initial([node.Self]), Changed: true);
+        };
+
+        var answer = await node.SendAsync("DELETE", $"/v1/members/{sent}");
+
+        Assert.Equal((name is null ? 400 : 200, name), (answer.Status, removed));
+    }
+
     [Fact]
     public async Task A_body_that_is_too_long_is_rejected()
     {

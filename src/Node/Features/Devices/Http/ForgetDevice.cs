@@ -10,7 +10,7 @@ internal static class ForgetDevice
 
     public static ValueTask RespondAsync(Call call)
     {
-        var key = call.Target.Path[Root.Length..].ToLowerInvariant();
+        var key = PercentEncoding.DecodeName(call.Target.Path.AsSpan(Root.Length)).ToLowerInvariant();
         var problem = DeviceRemoval.Check(key) ?? call.Query.RejectUnknown() ?? PostUpload.RejectHeaders(call.Options);
         return problem is null
             ? WritePath.RunAsync(call, new DeviceRemoval(key), body: default)

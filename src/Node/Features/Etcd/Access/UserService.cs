@@ -84,7 +84,10 @@ internal sealed class UserService(
             request.Name,
             (_, existing) =>
                 existing is null
-                    ? Store(call, new TokenRow(Right.Monitor, On: [], Hash: [.. hash]) { Password = salt })
+                    ? Store(
+                        call,
+                        new TokenRow(Right.Monitor, On: [], Hash: [.. hash]) { Password = salt, IsRoleImplicit = true }
+                    )
                     : EtcdStatus.UserExists,
             new AuthUserAddResponse { Header = NewHeader() }
         );
@@ -229,7 +232,7 @@ internal sealed class UserService(
         }
 
         // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
-        return RowEdit.Of(user with { Right = right > user.Right ? right : user.Right });
+        return RowEdit.Of(user with { Right = right > user.Right ? right : user.Right, IsRoleImplicit = false });
     }
 
     private static RowEdit Revoke(TokenRow user, string role)
@@ -243,7 +246,7 @@ internal sealed class UserService(
         {
             // The user falls back to the lowest role. Its limit to some keys (On) stays, or the next built-in role that
             // it is granted would apply to all rows.
-            return RowEdit.Of(rest with { Right = Right.Monitor });
+            return RowEdit.Of(rest with { Right = Right.Monitor, IsRoleImplicit = true });
         }
 
         return rest.Roles.Length < user.Roles.Length ? RowEdit.Of(rest) : EtcdStatus.RoleNotGranted;

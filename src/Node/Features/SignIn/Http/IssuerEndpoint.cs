@@ -101,7 +101,7 @@ internal static class IssuerEndpoint
     private static Problem? ReadName(Call call, out string name)
     {
         var path = call.Target.Path;
-        name = path[Root.Length..(IsRefresh(path) ? ^RefreshSuffix.Length : ^0)];
+        name = PercentEncoding.DecodeName(path.AsSpan()[Root.Length..(IsRefresh(path) ? ^RefreshSuffix.Length : ^0)]);
         return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"an issuer's name has {NodeName.Form}");
     }
 
