@@ -115,7 +115,7 @@ internal sealed partial class EntryApplication
         var table = Names.Of(row.Id.Table);
         if (
             table is SystemTables.Tables or SystemTables.Subscriptions
-            || (table == SystemTables.Sites && row.Id.Key.AsSpan().StartsWith(Handover.StatePrefix))
+            || (table == SystemTables.Sites && Handover.DependsOn(row.Id.Key))
         )
         {
             Volatile.Write(ref _offersRevision, revision);

@@ -33,7 +33,7 @@ public sealed class ExpiryEvents(string subscription)
             return Read(rows, Handover.StateKey(writer), revision).Since > 0 && DeadlineOf(rows, table, delete) > 0;
         }
 
-        return new FailoverRoles(failovers.Value.Span, self).Successor is { } active
+        return new FailoverRoles(FailoverRow.Of(failovers), self).Successor is { } active
             && Read(rows, Handover.OfferKey(active), revision) is { Since: > 0 } offer
             && offer.Subscriptions.Contains(subscription)
             && DeadlineOf(rows, table, delete) > offer.Since

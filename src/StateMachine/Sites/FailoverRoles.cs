@@ -1,5 +1,5 @@
 using System.Text;
-using System.Text.Json;
+using static RaftCluster.StateMachine.Sites.FailoverPhase;
 
 namespace RaftCluster.StateMachine.Sites;
 
@@ -27,41 +27,19 @@ internal enum FailoverRole
 /// <summary>The row <c>$failovers</c>, as far as locks and expiries depend on it.</summary>
 internal sealed class FailoverRoles
 {
-    // The stored numbers of the phases.
-    private const int Stopping = 1,
-        Standby = 3,
-        Ready = 5,
-        Returned = 6,
-        Ended = 7;
+    private readonly SortedDictionary<string, (FailoverPhase Phase, bool IsOwn)> _running = new(StringComparer.Ordinal);
+    private readonly FailoverRow _row;
 
-    private readonly SortedDictionary<string, (int Phase, bool IsOwn)> _running = new(StringComparer.Ordinal);
-    private readonly HashSet<(string From, ulong Base, string Prefix)> _taken = [];
-
-    /// <param name="row">Empty for none.</param>
-    public FailoverRoles(ReadOnlySpan<byte> row, string? self)
+    public FailoverRoles(FailoverRow row, string? self)
     {
-        if (row.IsEmpty)
+        _row = row;
+        foreach (var (site, to, _, phase, _) in row.All)
         {
-            return;
-        }
-
-        var reader = new Utf8JsonReader(row);
-        var root = JsonElement.ParseValue(ref reader);
-        foreach (var one in root.GetProperty("all").EnumerateArray())
-        {
-            var (site, to, phase) = (Text(one, "site"), Text(one, "to"), one.GetProperty("phase").GetInt32());
             if (phase != Ended && (site == self || to == self))
             {
                 _running.TryAdd(site == self ? to : site, (phase, site == self));
             }
         }
-
-        foreach (var home in root.GetProperty("taken").EnumerateArray())
-        {
-            _taken.Add((Text(home, "from"), SiteNames.ParseOrigin(Text(home, "base")), Text(home, "prefix")));
-        }
-
-        static string Text(JsonElement of, string name) => of.GetProperty(name).GetString()!;
     }
 
     /// <summary>The sites with which a failover has begun and not ended, in the order of their names.</summary>
@@ -101,6 +79,6 @@ internal sealed class FailoverRoles
             || With(partner) is FailoverRole.Standby or FailoverRole.Resuming
             || table
                 .Homes.Of(key, isPrefix)
-                .Any(home => home.Site == partner || _taken.Contains((partner, table.BaseOrigin, home.Prefix)))
+                .Any(home => home.Site == partner || _row.Taken.Contains((partner, table.BaseOrigin, home.Prefix)))
         );
 }

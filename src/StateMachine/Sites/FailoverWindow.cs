@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
@@ -14,30 +12,20 @@ public sealed class FailoverWindow
     /// <summary>A partitioned site may still get requests after a forced failover has begun.</summary>
     private const long AfterForce = TimeSpan.MicrosecondsPerMinute;
 
-    // The phases are stored as numbers. From the first of these on, the standby's last writes have arrived.
-    private const int ReadyPhase = 5;
-    private const int EndedPhase = 7;
-
     private readonly List<(string Site, long Until)> _forced = [];
     private readonly long _until;
 
-    /// <param name="row">The row's value; empty for none.</param>
-    internal FailoverWindow(ReadOnlySpan<byte> row)
+    internal FailoverWindow(FailoverRow row)
     {
-        if (row.IsEmpty)
+        foreach (var (site, _, began, phase, isForced) in row.All)
         {
-            return;
-        }
+            var end = phase < FailoverPhase.Ended ? long.MaxValue : Math.Max(began, row.ChangedAt) + AfterFailback;
+            _until = Math.Max(_until, end);
 
-        using var json = JsonDocument.Parse(row.ToArray());
-        var changedAt = json.RootElement.TryGetProperty("changedAt", out var changed) ? changed.GetInt64() : 0;
-        foreach (var failover in json.RootElement.GetProperty("all").EnumerateArray())
-        {
-            var (phase, began) = (failover.GetProperty("phase").GetInt32(), failover.GetProperty("turn").GetInt64());
-            _until = Math.Max(_until, phase < EndedPhase ? long.MaxValue : Math.Max(began, changedAt) + AfterFailback);
-            if (phase < ReadyPhase && failover.GetProperty("isForced").GetBoolean())
+            // Once the standby is ready, its last writes have arrived.
+            if (phase < FailoverPhase.Ready && isForced)
             {
-                _forced.Add((failover.GetProperty("site").GetString()!, began + AfterForce));
+                _forced.Add((site, began + AfterForce));
             }
         }
     }
@@ -46,11 +34,7 @@ public sealed class FailoverWindow
     public bool Any => _until > 0;
 
     public static FailoverWindow Read(IRowReader rows) =>
-        new(
-            rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision) is { } row
-                ? row.Value.Span
-                : default
-        );
+        new(FailoverRow.Of(rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision)));
 
     /// <summary>
     /// Whether a request is a retry if another site has applied the same one at that time. Otherwise the sites' keys

@@ -17,6 +17,9 @@ public sealed record Handover
     /// <summary>An offer is sent and stored whole, so it lists at most this many guards, and subscriptions.</summary>
     public const int MaxListed = 1000;
 
+    /// <summary>Limits the lock names and prefixes in a list. Escaping can make them six times as long.</summary>
+    private const int MaxListedBytes = 64 << 10;
+
     public static Handover None { get; } = new();
 
     /// <summary>Lower fences are from before the last switch, and can't write the rows that it moved.</summary>
@@ -28,11 +31,14 @@ public sealed record Handover
     /// <summary>When the site took over, in microseconds since 1970; 0 once it hands back.</summary>
     public long Since { get; init; }
 
-    /// <summary>The guards of tables without homes that it had before it took over. A failback leaves them.</summary>
+    /// <summary>Its guards of the rows that it could write before it took over. A failback leaves them.</summary>
     public ImmutableArray<NamedGuard> Kept { get; init; } = [];
 
     /// <summary>In an offer: its guards of the tables that both sites share.</summary>
     public ImmutableArray<NamedGuard> Guards { get; init; } = [];
+
+    /// <summary>In an offer: the guards of third sites that the receiver has forced out, and may not reach.</summary>
+    public ImmutableArray<NamedGuard> Relayed { get; init; } = [];
 
     /// <summary>Whether it has more guards than it lists.</summary>
     public bool IsPartial { get; init; }
@@ -49,6 +55,18 @@ public sealed record Handover
     public static byte[] OfferKey(string site) => [.. OfferPrefix, .. Encoding.UTF8.GetBytes(site)];
 
     public static Handover Of(Row? row) => row is null ? None : Read(row.Value.Span);
+
+    /// <summary>The first guards that fit in one list.</summary>
+    public static ImmutableArray<NamedGuard> Fit(IEnumerable<NamedGuard> guards)
+    {
+        var bytes = 0;
+        return
+        [
+            .. guards
+                .Take(MaxListed)
+                .TakeWhile(one => (bytes += Encoding.UTF8.GetByteCount(one.Lock + one.Guard.Prefix)) <= MaxListedBytes),
+        ];
+    }
 
     /// <summary>Reads a row's value, which is empty if there is no row.</summary>
     public static Handover Read(ReadOnlySpan<byte> value)
@@ -67,6 +85,7 @@ public sealed record Handover
             Since = row.GetProperty("since").GetInt64(),
             Kept = ReadGuards(row.GetProperty("kept")),
             Guards = ReadGuards(row.GetProperty("guards")),
+            Relayed = row.TryGetProperty("relayed", out var relayed) ? ReadGuards(relayed) : [],
             IsPartial = row.GetProperty("isPartial").GetBoolean(),
             Subscriptions = [.. row.GetProperty("subscriptions").EnumerateArray().Select(static one => one.ToString())],
         };
@@ -81,6 +100,11 @@ public sealed record Handover
         json.Member("since", Since);
         WriteGuards(json, "kept", Kept);
         WriteGuards(json, "guards", Guards);
+        if (!Relayed.IsEmpty)
+        {
+            WriteGuards(json, "relayed", Relayed);
+        }
+
         json.Member("isPartial", IsPartial);
         json.Begin('[', "subscriptions");
         foreach (var name in Subscriptions)
@@ -92,6 +116,10 @@ public sealed record Handover
         json.End('}');
         return json.ToArray();
     }
+
+    /// <summary>Whether this site's offers depend on a row of <c>$sites</c>.</summary>
+    internal static bool DependsOn(ReadOnlySpan<byte> key) =>
+        key.StartsWith(StatePrefix) || key.StartsWith(OfferPrefix) || key.SequenceEqual(SharedRows.FailoversKey);
 
     private static ImmutableArray<NamedGuard> ReadGuards(JsonElement list) =>
         [

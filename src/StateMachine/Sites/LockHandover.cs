@@ -41,7 +41,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         }
         else if (key.SequenceEqual(SharedRows.FailoversKey))
         {
-            var (before, after) = (shared.Roles, new FailoverRoles(row.Value.Span, shared.LocalSiteName));
+            var (before, after) = (shared.Roles, new FailoverRoles(new(row.Value.Span), shared.LocalSiteName));
             foreach (
                 var site in before.Partners.Union(after.Partners).Where(one => before.With(one) != after.With(one))
             )
@@ -95,6 +95,15 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         {
             Add(shared.Roles, _offer.Guards.Except(before.Guards).Except(_offer.Kept));
         }
+
+        foreach (var lost in shared.Roles.Partners)
+        {
+            if (shared.Roles.With(lost) is FailoverRole.Taking or FailoverRole.Active)
+            {
+                var handover = new LockHandover(store, rows, shared, index, lost);
+                handover.Add(shared.Roles, _offer.Relayed.Except(before.Relayed).Except(handover._offer.Guards));
+            }
+        }
     }
 
     private void Switch(FailoverRoles before, FailoverRoles after)
@@ -105,8 +114,8 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         var takesOver = role is FailoverRole.Taking or FailoverRole.Active;
         if (takesOver && was is not (FailoverRole.Taking or FailoverRole.Active))
         {
-            var homeless = Own.Where(one => shared.Find(one.Guard.Table)!.Homes is null).Take(Handover.MaxListed);
-            state = state with { Since = rows.Time, Kept = was == FailoverRole.Giving ? state.Kept : [.. homeless] };
+            var earlier = Handover.Fit(Own.Where(one => IsHome(one, Self) != false));
+            state = state with { Since = rows.Time, Kept = was == FailoverRole.Giving ? state.Kept : earlier };
             Add(after, _offer.Guards);
         }
         else if (was == FailoverRole.Standby)
@@ -150,8 +159,8 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         {
             FailoverRole.Giving => Own.Intersect(_offer.Guards)
                 .Except(state.Kept)
-                .Where(one => IsHome(one, Self) != true),
-            FailoverRole.Resuming when !_offer.IsPartial && Own.Count <= Handover.MaxListed => Own.Where(one =>
+                .Where(one => IsHome(one, Self) != true || IsHome(one, partner) == true),
+            FailoverRole.Resuming when !_offer.IsPartial && Handover.Fit(Own).Length == Own.Count => Own.Where(one =>
                 IsHome(one, Self) == false ? IsHome(one, partner) == true : !_offer.Guards.Contains(one)
             ),
             _ => [],

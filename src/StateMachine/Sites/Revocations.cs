@@ -7,10 +7,17 @@ namespace RaftCluster.StateMachine.Sites;
 /// Keeps <see cref="SystemTables.Revoked"/>, by which <c>site check</c> tells a revoked token or a deleted issuer from
 /// one that was never copied. Replacing a secret revokes it too, and storing it again lifts the revocation.
 /// </summary>
-internal static class Revocations
+public static class Revocations
 {
+    /// <param name="hash">The SHA-256 of its secret.</param>
+    public static bool HasToken(IRowReader rows, string name, ReadOnlySpan<byte> hash)
+    {
+        var key = Encoding.UTF8.GetBytes($"token/{name}/{Convert.ToHexStringLower(hash)}");
+        return rows.Get(SystemTables.Revoked, key, rows.Position.Revision) is not null;
+    }
+
     /// <param name="row">A changed row of <c>$tokens</c> or <c>$issuers</c>.</param>
-    public static void Record(Overlay rows, OverlayRow row)
+    internal static void Record(Overlay rows, OverlayRow row)
     {
         using var before = row.Before.Exists ? JsonDocument.Parse(rows.ValueBefore(row)) : null;
         using var after = row.Metadata.Exists ? JsonDocument.Parse(row.Value) : null;

@@ -15,7 +15,7 @@ internal sealed class SharedTables
 {
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
     private string? _name;
-    private byte[] _failovers = [];
+    private FailoverRow _failovers = FailoverRow.None;
     private FailoverRoles? _roles;
 
     /// <summary>The counts of conflicts and lost versions in all shared tables.</summary>
@@ -27,7 +27,7 @@ internal sealed class SharedTables
     public string? LocalSiteName => _name;
 
     /// <summary>The site that this one has failed over to; null unless this one is a standby.</summary>
-    public string? StandbyOf { get; private set; }
+    public string? StandbyOf => _failovers.StandbyOf;
 
     public FailoverRoles Roles => _roles ??= new(_failovers, _name);
 
@@ -40,7 +40,7 @@ internal sealed class SharedTables
     /// <summary>Whether outcomes travel with shared rows. Pages of format 6 come with state version 9.</summary>
     public bool UsesReceipts => PageFormat >= 6;
 
-    public FailoverWindow Failovers { get; private set; } = new([]);
+    public FailoverWindow Failovers { get; private set; } = new(FailoverRow.None);
 
     /// <summary>
     /// The writer id of this site's writes; 0 before it has one. It is usually the site's id. After a restart of all
@@ -140,13 +140,8 @@ internal sealed class SharedTables
 
         if (key.SequenceEqual(SharedRows.FailoversKey))
         {
-            (_failovers, _roles) = (row.ToArray(), null);
-            Failovers = new FailoverWindow(row);
-            using var failovers = row.IsEmpty ? null : JsonDocument.Parse(row.ToArray());
-            StandbyOf =
-                failovers is not null && failovers.RootElement.TryGetProperty("standbyOf", out var active)
-                    ? active.GetString()
-                    : null;
+            (_failovers, _roles) = (new FailoverRow(row), null);
+            Failovers = new FailoverWindow(_failovers);
         }
 
         // Of the sites' rows, only this site's own is cached.

@@ -92,8 +92,8 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
     /// <summary>Compares this site with another, creates what was asked for, and prints a line for each gap.</summary>
     /// <remarks><paramref name="target"/> is the one of the two sites that must have everything.</remarks>
-    /// <returns>The gaps that remain, or why the other site can't be read.</returns>
-    internal async Task<(List<SiteGap> Open, Failure? Failure)> CompareAsync(
+    /// <returns>The gaps left and whether more than rows can move, or why the other site can't be read.</returns>
+    internal async Task<(List<SiteGap> Open, bool HandsOver, Failure? Failure)> CompareAsync(
         CommandContext context,
         RaftClusterClient client,
         string self,
@@ -111,6 +111,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             {
                 return (
                     [],
+                    false,
                     new(
                         ExitCodes.Rejected,
                         "other-name",
@@ -125,6 +126,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             {
                 return (
                     [],
+                    false,
                     new(
                         ExitCodes.Unavailable,
                         "link-waits",
@@ -138,7 +140,11 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         }
         catch (RaftClusterException failed)
         {
-            return ([], SiteAddCommand.OfOtherSite(failed, site.Name, "of the link, or specify --their-endpoints"));
+            return (
+                [],
+                false,
+                SiteAddCommand.OfOtherSite(failed, site.Name, "of the link, or specify --their-endpoints")
+            );
         }
 
         var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
@@ -157,7 +163,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             }
         }
 
-        return (open, null);
+        return (open, here.HandsOver && there.HandsOver, null);
     }
 
     private async Task<int> RunAsync(CommandContext context, RaftClusterClient client, string name)
@@ -168,7 +174,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             return FailAsUnknown(context, sites, name);
         }
 
-        var (open, failure) = await CompareAsync(
+        var (open, handsOver, failure) = await CompareAsync(
             context,
             client,
             self,
@@ -204,9 +210,10 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
         if (!context.Json)
         {
-            await terminal.Out.WriteLineAsync(
-                $"{self} can take over from {name}; {FailoverPlan.LagOf(site with { Copying = null })}"
-            );
+            var verdict = handsOver
+                ? $"{self} can take over from {name}"
+                : $"{self} can serve the rows of {name}, without its fences, revocations, expiry events and retries";
+            await terminal.Out.WriteLineAsync($"{verdict}; {FailoverPlan.LagOf(site with { Copying = null })}");
         }
 
         return ExitCodes.Ok;

@@ -208,7 +208,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         }
 
         var isReal = context.Parsed.GetValue(_yes);
-        var (open, failure) = await _check.CompareAsync(context, client, self, link, target, mayCreate: isReal);
+        var (open, _, failure) = await _check.CompareAsync(context, client, self, link, target, mayCreate: isReal);
         if (failure is not null)
         {
             return (failure with { Hint = $"{failure.Hint} --no-check goes on without the check." }).Report(

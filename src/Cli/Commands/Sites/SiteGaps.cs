@@ -31,6 +31,9 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
     /// <summary>How many guards a site offers to another for a failover.</summary>
     private const int MaxGuards = 1000;
 
+    /// <summary>How long their lock names and prefixes may be together.</summary>
+    private const int MaxGuardBytes = 64 << 10;
+
     /// <summary>These select a subscription's events. Its receiver and its timing may differ between regions.</summary>
     private static readonly string[] _selection = ["table", "prefix", "on", "where", "changed"];
 
@@ -133,18 +136,25 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
 
     private List<SiteGap> OfLocks()
     {
-        var (gaps, offered) = (new List<SiteGap>(), 0);
+        var (gaps, offered, bytes) = (new List<SiteGap>(), 0, 0L);
         var movesGuards = source.HandsOver && target.HandsOver;
+        var guardsThere = target.GuardingLocks.ToDictionary(static one => one.Name, static one => one.Guard);
         foreach (var one in source.GuardingLocks)
         {
             var shared = one.Guard.Where(guard => IsShared(guard.Table)).ToList();
             offered += shared.Count;
-            if (shared.Count > 0 && (!movesGuards || offered > MaxGuards))
+            bytes += shared.Sum(guard => Encoding.UTF8.GetByteCount(one.Name + guard.Prefix));
+            if (shared.Count > 0 && (!movesGuards || offered > MaxGuards || bytes > MaxGuardBytes))
             {
                 var why = movesGuards
-                    ? $"a failover moves only {MaxGuards} guards: drop those that are unused"
+                    ? $"a failover moves only {MaxGuards} guards, or {MaxGuardBytes >> 10} KiB: drop unused ones"
                     : "its guards move only if both sites have state version 9";
                 gaps.Add(new(SiteGap.Missing, $"lock/{one.Name}", why) { ConcernsSharedRows = true });
+            }
+            else if (one.Guard.Except(shared).Except(guardsThere.GetValueOrDefault(one.Name, [])).Any())
+            {
+                var why = $"its guards of unshared tables stay at {source.Name}: acquire it at {target.Name} with them";
+                gaps.Add(new(SiteGap.Note, $"lock/{one.Name}", why));
             }
         }
 

@@ -1,13 +1,26 @@
 using System.Text;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Api;
 
 /// <summary>Creates a token, or replaces the one with the same name.</summary>
 /// <param name="secret">Its secret, if this node generated it; null if the caller did, and sent its hash.</param>
-internal sealed class TokenWrite(string name, TokenRow row, string? secret) : PlainWrite(Encode(name, row))
+internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Write
 {
+    /// <summary>Whether the request is another cluster's unchanged export, as <c>site check</c> sends it.</summary>
+    public bool IsCopy { get; init; }
+
+    /// <summary>The <c>site check</c> of release 0.6.0 takes a revoked token for a missing one.</summary>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.ReadRows();
+        return IsCopy && Revocations.HasToken(rows, name, row.Hash.AsSpan())
+            ? Plan.Reject(Problem.Malformed("sha256", "this site has revoked that secret: create the token anew"))
+            : Plan.Propose(Encode(name, row));
+    }
+
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

@@ -9,6 +9,9 @@ namespace RaftCluster.Node.Api;
 /// <param name="FromField">The name of the parameter or header that specified it, for errors.</param>
 internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filter)
 {
+    /// <summary>No node lags by this many revisions, so a start that is further ahead is a fence.</summary>
+    private const long MaxLag = 1_000_000_000;
+
     /// <summary>Whether each change is an event of its own, in Debezium's envelope.</summary>
     public bool IsDebezium { get; init; }
 
@@ -124,21 +127,22 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         var next = revision + 1;
         var from = From ?? next;
         var mayBeFence = from > next && Filter.TableName == SystemTables.Locks;
-        return mayBeFence ? RevisionOfFence(store, from) : from;
+        return mayBeFence ? RevisionOfFence(store, from, next) : from;
     }
 
     /// <summary>
     /// Converts a fence (the number of a lock's grant) to a revision, because clients follow the table of locks from
-    /// the fence that they were given. Normally the two are equal. After a restore or a recovery, fences get an offset
-    /// that is far beyond every revision, which this removes.
+    /// the fence that they were given. Normally the two are equal. After a restore or a region failover, fences get an
+    /// offset, which this removes. If this node no longer knows the offset, or not yet, the feed starts earlier.
     /// </summary>
-    private static long RevisionOfFence(IStateMachine store, long fence)
+    private static long RevisionOfFence(IStateMachine store, long fence, long next)
     {
         using var view = store.Read();
 
         // Clients start one above their fence.
         var offset = Notes.OffsetOfId(view, fence - 1);
-        return fence > offset ? fence - offset : fence;
+        var isRevision = fence - next < (offset > 0 ? Math.Min(offset / 2, MaxLag) : MaxLag);
+        return isRevision ? fence : Math.Clamp(fence - offset, 1, next);
     }
 
     /// <summary>Acquires a slot for a reader, which <see cref="ChangeHub.Leave"/> releases.</summary>

@@ -50,7 +50,14 @@ internal static class TokenPut
             await (
                 problem is not null
                     ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(call, new TokenWrite(name, row!, secret), request!.Body)
+                    : WritePath.RunAsync(
+                        call,
+                        new TokenWrite(name, row!, secret)
+                        {
+                            IsCopy = request!.Body.AsSpan().SequenceEqual(row!.ToJson()),
+                        },
+                        request.Body
+                    )
             );
         }
     }

@@ -221,8 +221,7 @@ public sealed class FailoverRetryTests : IDisposable
         bool HasEnded(TestNode site)
         {
             using var rows = site.Store.Read();
-            return KnownFailovers.Read(rows).Of("eu")?.Phase
-                == (command == "failback" ? null : RaftCluster.Node.Features.Sites.FailoverPhase.Standby);
+            return KnownFailovers.Read(rows).Of("eu")?.Phase == (command == "failback" ? null : FailoverPhase.Standby);
         }
     }
 

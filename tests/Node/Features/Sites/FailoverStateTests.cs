@@ -1,5 +1,8 @@
 using RaftCluster.Cli;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -80,6 +83,11 @@ public sealed class FailoverStateTests
         await using var eu = await StartAsync("eu", static options => options with { StateVersion = 8 });
         await using var us = await StartSiteAsync("us");
         await ShareAsync(Homes, eu, us);
+        Assert.Contains(
+            "rows of eu, without its fences",
+            await RunAsync(us, "site check eu"),
+            StringComparison.Ordinal
+        );
         await LockAsync(eu, "pay");
 
         var report = await RunAsync(us, FailOver, ExitCodes.ReplicasDiffer);
@@ -107,6 +115,8 @@ public sealed class FailoverStateTests
         await us.WriteAsync("PUT", "/v1/tokens/app", """{"role":"write"}""");
         var rotated = Assert.Single(us.RowsOf(SystemTables.Tokens)).Value.ToArray();
 
+        var copy = await us.SendAsync("PUT", "/v1/tokens/web", (await eu.GetAsync("/v1/tables/$tokens/rows/web")).Text);
+        Assert.Equal((400, "sha256"), (copy.Status, copy.Field));
         await RunAsync(us, "site check eu --create", ExitCodes.ReplicasDiffer);
         var report = await RunAsync(us, FailBack, ExitCodes.ReplicasDiffer);
         await RunAsync(us, $"{FailBack} --create");
@@ -162,6 +172,172 @@ public sealed class FailoverStateTests
         );
 
         Assert.Equal(503, (await us.SendAsync("PUT", $"{Table}/rows/a", "{}", "Raft-Site: here")).Status);
+    }
+
+    [Theory, Long]
+    [InlineData("b", """{"a":1,"c":null,"b":null}""")]
+    [InlineData("dropped", """{"a":1,"c":null}""")]
+    public async Task Later_edition_gains_ensured_columns_unless_it_dropped_them(string extra, string expected)
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await eu.WriteAsync("POST", $"{Table}/ensure", Definition("dropped"));
+        await RunAsync(eu, "table drop-column t dropped");
+        await eu.WriteAsync("POST", $"{Table}/ensure", Definition("c"));
+        await us.WriteAsync("POST", $"{Table}/ensure", Definition(extra));
+        await us.SetAsync("u", """{"a":1}""");
+
+        await LinkAsync(eu, us);
+
+        await eu.SeesAsync("u", expected);
+        await us.SeesAsync("u", expected);
+
+        static string Definition(string column) =>
+            $$"""
+                {"sites":["eu","us"],
+                 "columns":[{"name":"a","type":"number"},{"name":"{{column}}","type":"number","nullable":true}]}
+                """;
+    }
+
+    [Fact, Long]
+    public async Task Feed_of_locks_starts_at_a_fence_from_before_any_switch()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await ShareAsync(Homes, eu, us);
+        var fences = new List<long>();
+        for (var round = 0; round < 3; round++)
+        {
+            fences.Add(await LockAsync(eu, $"l{round}"));
+            await RunAsync(us, FailOver);
+            await RunAsync(us, FailBack);
+        }
+
+        foreach (var (round, fence) in fences.Index())
+        {
+            using var feed = await FeedReader.OpenAsync(eu.Http, $"?table=$locks&from={fence + 1}");
+            Assert.Contains($"update $locks/l{round}", (await feed.TakeAsync(1))[0], StringComparison.Ordinal);
+        }
+
+        // The node knows the offset of neither of these.
+        using var earlier = await FeedReader.OpenAsync(eu.Http, $"?table=$locks&from={fences[1] / 2}");
+        using var later = await FeedReader.OpenAsync(eu.Http, $"?table=$locks&from={fences[1] * 2}");
+        await LockAsync(eu, "last");
+        Assert.Contains("insert $locks/l0", (await earlier.TakeAsync(1))[0], StringComparison.Ordinal);
+        Assert.Contains("insert $locks/last", (await later.TakeAsync(1))[0], StringComparison.Ordinal);
+    }
+
+    [Theory, Long]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Drill_leaves_a_guard_of_two_homes_where_it_was(bool isAtEu)
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await LockAsync(isAtEu ? eu : us, "u");
+
+        await RunAsync(us, FailOver);
+        Assert.Equal("u", await GuardsAsync(us));
+        await RunAsync(us, FailBack);
+
+        Assert.Equal(isAtEu ? ("u", "") : ("", "u"), (await GuardsAsync(eu), await GuardsAsync(us)));
+    }
+
+    [Fact, Long]
+    public async Task Third_site_brings_the_guards_of_a_lost_site()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await using var ap = await StartSiteAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
+        await SeparateAsync(eu, us);
+        Assert.Equal(201, await PutAsync(eu, "pay", await LockAsync(eu, "pay")));
+        await ap.SeesAsync("pay", "{}");
+        await SeparateAsync(eu, ap);
+
+        await RunAsync(us, $"{FailOver} --force");
+
+        Assert.Equal(412, await PutAsync(us, "pay"));
+    }
+
+    [Fact, Long]
+    public async Task Check_names_the_guards_that_stay_and_the_longest_offer_moves()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await ShareAsync(Newest, eu, us);
+        await eu.WriteAsync("PUT", "/v1/locks/local?ttl=1h&guard=a");
+
+        // Each guard counts as 1 KiB, and takes six in JSON.
+        var prefix = Uri.EscapeDataString(new string('\u0001', 1021));
+        for (var index = 0; index <= 64; index++)
+        {
+            await eu.WriteAsync("PUT", $"/v1/locks/e{index:00}?ttl=1h&guard-table=t&guard={prefix}");
+            await us.WriteAsync("PUT", $"/v1/locks/u{index:00}?ttl=1h&guard-table=t&guard={prefix}");
+        }
+
+        var report = await RunAsync(us, "site check eu", ExitCodes.ReplicasDiffer);
+        await RunAsync(us, $"{FailOver} --ignore lock/e64");
+
+        Assert.Contains("note     lock/local", report, StringComparison.Ordinal);
+        Assert.Equal(65 + 64, us.RowsOf(SystemTables.Locks).Count);
+        await RunAsync(us, $"{FailBack} --no-check");
+        await MeetAsync(eu, us);
+    }
+
+    [Fact, Long]
+    public async Task Standby_changes_no_row_through_etcd_or_a_release()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await ShareAsync(Newest, eu, us);
+        var held = await LockAsync(eu, "bare", guards: false);
+        await eu.SetAsync("job?ttl=1h", "{}");
+        await eu.SetAsync($"worker?lease={held}", "{}");
+        await RunAsync(us, FailOver);
+        var etcd = new EtcdClient(eu);
+
+        var release = await eu.SendAsync("DELETE", $"/v1/locks/bare?fence={held}");
+        var revocation = await etcd.FailAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = held });
+        await using var renewals = await etcd.OpenAsync("Lease/LeaseKeepAlive");
+        await renewals.SendAsync(new LeaseKeepAliveRequest { ID = eu.RowsOf()[0].Lease });
+
+        Assert.Equal("not-home", release.Code);
+        Assert.Contains("is a standby", revocation.Text, StringComparison.Ordinal);
+        Assert.Equal(revocation, await renewals.EndAsync());
+        Assert.Equal(2, eu.RowsOf().Count);
+    }
+
+    [Fact, Long]
+    public async Task Site_stays_unfit_after_an_election_during_its_first_copy()
+    {
+        const string Fit = "/readyz?sites=true&exclude=store";
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await using var proxy = new HeadOnlyProxy(eu);
+        await eu.WriteAsync("PUT", Table, Newest);
+        var value = $$"""{"text":"{{new string('x', 1_000_000)}}"}""";
+        for (var index = 0; index < 40; index++)
+        {
+            await eu.SetAsync($"{index}", value);
+        }
+
+        // Only the first chunk of the copy gets through.
+        us.Consensus.Answer = entry =>
+            entry.Length > value.Length && us.RowsOf().Count > 0 ? new Proposal.Overloaded() : null;
+        await LinkAsync(eu, us);
+        await us.WhenRowsAsync("the copy has begun", () => us.RowsOf().Count > 0);
+        await SeparateAsync(eu, us);
+
+        us.Consensus.Lead();
+        await us.WriteAsync("PUT", "/v1/sites/eu", proxy.Urls);
+        await SaysAsync(us, eu, "the connection broke");
+
+        await UntilAsync(async () => (await us.GetAsync(Fit)).Text.Contains("copies tables", StringComparison.Ordinal));
+        us.Consensus.Answer = null;
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => us.RowsOf().Count == 40 && (await us.GetAsync(Fit)).Status == 200);
     }
 
     private static async Task CheckExpiriesAsync(string table)

@@ -59,7 +59,7 @@ internal sealed class DefinitionChooser(LocalSite local)
 
         var pair = new DefinitionPair(localTable.Definition, remote, self.Name, head.Site.Name);
         ThrowIfNotSharedHere(name, pair);
-        if (!AreCompatible(pair, localTable, isJoining))
+        if (!AreCompatible(pair, localTable, isJoining) || WouldLoseEnsuredColumns(name, pair, head))
         {
             var advice = ShareAdvice.OfDifferent(name, pair.Local, remote, pair.RemoteSite);
             return UniteEnsured(name, pair, isJoining) ?? throw new LinkException(LinkReason.Definition, advice);
@@ -93,13 +93,8 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// <returns>Null if this site must wait, for the owner or for an operator.</returns>
     private TableDefinition? UniteEnsured(string name, DefinitionPair pair, bool isJoining)
     {
-        using var rows = local.Store.Read();
         var (here, there) = (pair.Local, pair.Remote);
-        if (
-            !here.IsEnsured
-            || !here.Sites.ToHashSet().SetEquals(there.Sites)
-            || SiteRow.Read(rows, pair.RemoteSite)?.Copied.Any(copy => copy.Table == name) != false
-        )
+        if (!IsFirstMeetingOfEnsured(name, pair))
         {
             return null;
         }
@@ -122,6 +117,31 @@ internal sealed class DefinitionChooser(LocalSite local)
                 Sharing = here.Sharing with { Edition = edition },
             }
             : null;
+    }
+
+    private bool IsFirstMeetingOfEnsured(string name, DefinitionPair pair)
+    {
+        using var rows = local.Store.Read();
+        return pair.Local.IsEnsured
+            && pair.Local.Sites.ToHashSet().SetEquals(pair.Remote.Sites)
+            && SiteRow.Read(rows, pair.RemoteSite)?.Copied.Any(copy => copy.Table == name) == false;
+    }
+
+    /// <summary>Whether the later edition lacks a column only because the owner has never heard of it.</summary>
+    private bool WouldLoseEnsuredColumns(string name, DefinitionPair pair, PageHead head)
+    {
+        var (here, there) = (pair.Local, pair.Remote);
+        if (here.IsFree || there.IsFree || !IsFirstMeetingOfEnsured(name, pair))
+        {
+            return false;
+        }
+
+        // Only the owner knows what it has dropped. It copies the other table once it has added all other columns.
+        return pair.IsRemoteNewer
+            ? here.Columns.Any(column => there.Find(column.Name) is null)
+                && head.Tables.Any(table => table.Name == name && table.CopiedRequesterBase == 0)
+            : pair.LocalOwner == pair.LocalSite
+                && there.Columns.Any(column => here.Find(column.Name) is null && here.FindFormer(column.Name) is null);
     }
 
     /// <summary>The owner's definition, widened so that the rows of both sites fit; null if they contradict.</summary>

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
 

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -155,6 +156,13 @@ internal sealed class FailoverSteps(
             if (name != failover.Site && link is not { Behind: 0, Copying: null, IsFarBehind: false })
             {
                 return $"{self} has yet to catch up with {name}";
+            }
+
+            // A third site relays the lost one's guards once it knows of the failover.
+            var relays = name != failover.Site && site.Format >= PageFormats.Sixth && age.Duration() < _maxBacklogAge;
+            if (relays && WhyUnheard(name) is { } unheard)
+            {
+                return unheard;
             }
         }
 

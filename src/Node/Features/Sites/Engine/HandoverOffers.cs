@@ -13,6 +13,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal sealed class HandoverOffers(LocalSite local)
 {
+    /// <summary>Three full lists of guards and one of subscriptions are shorter, however they are escaped.</summary>
+    private const int MaxBytes = 2 << 20;
+
     private readonly ConcurrentDictionary<string, (long Revision, string? Text)> _built = new(StringComparer.Ordinal);
 
     /// <summary>Stores the offer in a head, if it differs from the stored one.</summary>
@@ -35,7 +38,7 @@ internal sealed class HandoverOffers(LocalSite local)
             }
         }
 
-        if (!IsValid(offer))
+        if (offer.Length > MaxBytes || !IsValid(offer))
         {
             throw new LinkException(LinkReason.Malformed, "it reports guards that are not valid");
         }
@@ -65,13 +68,19 @@ internal sealed class HandoverOffers(LocalSite local)
     {
         try
         {
-            return Handover.Read(offer) is { Guards.Length: <= Handover.MaxListed, MinFence: >= 0 } read
-                && read.Guards.All(static one =>
-                    Encoding.UTF8.GetByteCount(one.Lock) is > 0 and <= FieldLimits.MaximumKeyLength
-                    && one.Guard.Table != TableNames.KeyValue
-                    && TableNames.IsValid(one.Guard.Table)
-                    && Encoding.UTF8.GetByteCount(one.Guard.Prefix) <= FieldLimits.MaximumKeyLength
-                );
+            return Handover.Read(offer)
+                    is {
+                        Guards.Length: <= Handover.MaxListed,
+                        Relayed.Length: <= Handover.MaxListed,
+                        MinFence: >= 0
+                    } read
+                && read.Guards.Concat(read.Relayed)
+                    .All(static one =>
+                        Encoding.UTF8.GetByteCount(one.Lock) is > 0 and <= FieldLimits.MaximumKeyLength
+                        && one.Guard.Table != TableNames.KeyValue
+                        && TableNames.IsValid(one.Guard.Table)
+                        && Encoding.UTF8.GetByteCount(one.Guard.Prefix) <= FieldLimits.MaximumKeyLength
+                    );
         }
         catch (Exception malformed)
             when (malformed is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
@@ -96,10 +105,17 @@ internal sealed class HandoverOffers(LocalSite local)
             .Where(one => tables.Contains(one.Guard.Table))
             .Take(Handover.MaxListed + 1)
             .ToList();
+        var listed = Handover.Fit(guards);
+        var relayed = KnownFailovers
+            .Read(rows)
+            .All.Where(one => one.To == site && one is { IsForced: true, Phase: <= FailoverPhase.Standby })
+            .SelectMany(one => Handover.Of(rows.Get(SystemTables.Sites, Handover.OfferKey(one.Site), revision)).Guards)
+            .Where(one => tables.Contains(one.Guard.Table));
         var offer = state with
         {
-            Guards = [.. guards.Take(Handover.MaxListed)],
-            IsPartial = guards.Count > Handover.MaxListed,
+            Guards = listed,
+            Relayed = Handover.Fit(relayed),
+            IsPartial = guards.Count > listed.Length,
             Subscriptions =
                 state.Since == 0
                     ? []
@@ -110,7 +126,9 @@ internal sealed class HandoverOffers(LocalSite local)
                             .Select(NameOf),
                     ],
         };
-        return offer is { MinFence: 0, Guards.IsEmpty: true } ? null : Encoding.UTF8.GetString(offer.ToJson());
+        return offer is { MinFence: 0, Guards.IsEmpty: true, Relayed.IsEmpty: true }
+            ? null
+            : Encoding.UTF8.GetString(offer.ToJson());
 
         static string NameOf(Row row) => Encoding.UTF8.GetString(row.Key.Span);
     }

@@ -1,34 +1,7 @@
 using System.Text.Json.Serialization;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
-
-/// <summary>The steps of a failover from eu to us, and of its failback. They only advance.</summary>
-internal enum FailoverPhase
-{
-    /// <summary>us catches up, while eu still writes.</summary>
-    Preparing,
-
-    /// <summary>eu must stop writing, and hand its homes over. A forced failover starts here.</summary>
-    Stopping,
-
-    /// <summary>eu has done so, and us fetches its last writes.</summary>
-    Stopped,
-
-    /// <summary>us serves. Only an operator ends this phase.</summary>
-    Standby,
-
-    /// <summary>eu catches up, while us still writes.</summary>
-    Returning,
-
-    /// <summary>eu has caught up, and us must hand the homes back.</summary>
-    Ready,
-
-    /// <summary>us has done so, and eu fetches its last writes.</summary>
-    Returned,
-
-    /// <summary>eu serves again. The record stays, so that no site brings an earlier phase back.</summary>
-    Ended,
-}
 
 /// <summary>One site's last failover to another.</summary>
 /// <param name="Site">The site that becomes a standby.</param>

@@ -4,6 +4,7 @@ using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Sites;
 using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Features.Sites;
