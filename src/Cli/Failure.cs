@@ -35,7 +35,8 @@ internal sealed record Failure(
                 Outcome.Unknown
             )
             {
-                IsRetryUnsafe = unknown.Problem?.Field is "Idempotency-Repeat",
+                IsRetryUnsafe = unknown.Problem?.Field is { } header
+                    && (header is "Idempotency-Repeat" || header.Equals("Raft-Hedge", StringComparison.OrdinalIgnoreCase)),
             },
             LockHeldException held => new(
                 ExitCodes.NotAcquired,
@@ -224,7 +225,7 @@ internal sealed record Failure(
                 Key = key,
                 Hint =
                     $"The same command with --idempotency-key {key} is safe: it happens once. "
-                    + "In a leaderless table, or after a forced site failover, read the row first.",
+                    + "In a leaderless table, or if it may reach another site, read the row first.",
             };
 
     /// <summary>Whether a node has rejected a retry, which a new command would send as a first attempt.</summary>

@@ -8,7 +8,7 @@ const MAXIMUM_DELAY = 2000
 const MAXIMUM_DELAY_WITH_SIGNAL = 250
 
 /** What each of them may still wait afterwards, which is enough for a callback that caches in memory. */
-const MINIMUM_DELAY = 25
+const MINIMUM_DELAY = 2
 
 /** A signal that has been used for so many milliseconds, as for a shutdown, hides no short timeout. */
 const LASTING_SIGNAL = 60_000
@@ -19,7 +19,10 @@ const SPARE_TIME = 1 / 8
 /** The usual duration is the shortest of so many runs, so that the slow run of a refresh does not count. */
 const TIMED_RUNS = 5
 
-const OVERLAP_WARNING = 'currentToken is too slow to run one call at a time, so its runs now overlap, and several may '
+/** A wait of so many milliseconds gets a warning. */
+const NOTICEABLE_DELAY = 500
+
+const SLOW_WARNING = 'currentToken is slow, so calls wait for their turns, or its runs overlap and several may '
   + 'refresh the token. If all callers have the same token, set shareCurrentToken. Otherwise set overlapCurrentToken.'
 
 const firstUses = new WeakMap<AbortSignal, number>()
@@ -87,7 +90,8 @@ export class Turns {
       const isLate = this.#isLate(0) || this.#isLate(this.#waiting.length - 1)
       const hasChanged = token !== (previous ?? token)
       servesManyUsers ||= hasChanged && claimsOf(token).user !== claimsOf(previous).user
-      if (isLate && token === this.#lastToken && !servesManyUsers) this.#warn()
+      const isSlow = isLate || this.#waitAt(this.#waiting.length) > NOTICEABLE_DELAY
+      if (isSlow && token === this.#lastToken && !servesManyUsers) this.#warn()
       if (this.overlaps ?? (isLate || hasChanged || servesManyUsers)) await this.#runTogether(first.group)
       previous = this.#lastToken = token
     }
@@ -98,7 +102,7 @@ export class Turns {
   #warn(): void {
     if (this.#hasWarned || this.overlaps !== undefined || this.#waiting.length < 2) return
     this.#hasWarned = true
-    console.warn(`RaftCluster: ${OVERLAP_WARNING}`)
+    console.warn(`RaftCluster: ${SLOW_WARNING}`)
   }
 
   async #runTogether(servedGroup: unknown): Promise<void> {
@@ -110,9 +114,13 @@ export class Turns {
 
   /** Whether the waiter at this place would get its turn too late. */
   #isLate(place: number): boolean {
+    return now() + this.#waitAt(place) > (this.#waiting[place]?.dueAt ?? Infinity)
+  }
+
+  #waitAt(place: number): number {
     // The first run tells nothing, because it fills the cache.
     const usualDuration = this.#durations.length > 1 ? Math.min(...this.#durations) : 0
-    return now() + place * usualDuration > (this.#waiting[place]?.dueAt ?? Infinity)
+    return place * usualDuration
   }
 }
 
