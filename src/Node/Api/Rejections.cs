@@ -48,7 +48,8 @@ internal static class Rejections
             Outcome.Failed { Kind: FailureKind.InDoubt } failed => new Problem(
                 ProblemCode.CommitTimeout,
                 $"the site {failed.Detail} may have applied an earlier attempt before its forced failover, "
-                    + "so this retry was not applied; the outcome is unknown until that site returns",
+                    + "so this retry was not applied; the outcome is unknown until that site has returned "
+                    + "and its last writes have arrived",
                 HeaderNames.IdempotencyRepeat
             )
             {

@@ -48,16 +48,26 @@ internal sealed partial class EntryApplication
         {
             CommandKind.Transaction => view.Transaction!.Then.Concat(view.Transaction.Else)
                 .SelectMany(static operation => operation.Touches())
-                .Where(static keys => keys.Writes)
-                .Select(static keys => keys.Table),
+                .Where(static keys => keys.Writes),
             CommandKind.Clear => [],
-            _ => [Encoding.UTF8.GetString(view.Table)],
+            CommandKind.Put or CommandKind.Delete =>
+            [
+                TouchedKeys.Row(Encoding.UTF8.GetString(view.Table), view.Key.ToArray(), writes: true),
+            ],
+            _ =>
+            [
+                new TouchedKeys(Encoding.UTF8.GetString(view.Table), default, ReadOnlyMemory<byte>.Empty, Writes: true),
+            ],
         };
         foreach (var site in _shared.Failovers.SitesInDoubt(key.Attempt.FirstTriedAt))
         {
             if (
                 site != _shared.LocalSiteName
-                && written.Any(table => _shared.Find(table)?.Sites.Contains(site) == true)
+                && written.Any(keys =>
+                    _shared.Find(keys.Table) is { } table
+                    && table.Sites.Contains(site)
+                    && !_shared.Failovers.WasAlwaysHome(_shared.LocalSiteName, table, keys)
+                )
             )
             {
                 return new Outcome.Failed(position.Revision, FailureKind.InDoubt, Operation: -1, site);

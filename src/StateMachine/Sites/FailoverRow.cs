@@ -56,6 +56,16 @@ internal sealed class FailoverRow
             Taken.Add((Text(home, "from"), SiteNames.ParseOrigin(Text(home, "base")), Text(home, "prefix")));
         }
 
+        foreach (var home in root.TryGetProperty("kept", out var kept) ? kept.EnumerateArray() : default)
+        {
+            Kept.Add((SiteNames.ParseOrigin(Text(home, "base")), Text(home, "prefix")));
+        }
+
+        foreach (var one in root.TryGetProperty("drained", out var drained) ? drained.EnumerateArray() : default)
+        {
+            Drained.Add((Text(one, "site"), one.GetProperty("turn").GetInt64()));
+        }
+
         static string Text(JsonElement of, string name) => of.GetProperty(name).GetString()!;
     }
 
@@ -71,6 +81,12 @@ internal sealed class FailoverRow
 
     /// <summary>The homes that this site hands back in a failback.</summary>
     public HashSet<(string From, ulong Base, string Prefix)> Taken { get; } = [];
+
+    /// <summary>This site's own homes in the tables of <see cref="Taken"/>, before it took any.</summary>
+    public HashSet<(ulong Base, string Prefix)> Kept { get; } = [];
+
+    /// <summary>The forced failovers whose standby's last writes have arrived.</summary>
+    public HashSet<(string Site, long Turn)> Drained { get; } = [];
 
     public static FailoverRow Of(Row? row) => row is null ? None : new(row.Value.Span);
 }

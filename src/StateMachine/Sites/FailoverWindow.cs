@@ -14,16 +14,18 @@ public sealed class FailoverWindow
 
     private readonly List<(string Site, long Until)> _forced = [];
     private readonly long _until;
+    private readonly FailoverRow _row;
 
     internal FailoverWindow(FailoverRow row)
     {
+        _row = row;
         foreach (var (site, _, began, phase, isForced) in row.All)
         {
             var end = phase < FailoverPhase.Ended ? long.MaxValue : Math.Max(began, row.ChangedAt) + AfterFailback;
             _until = Math.Max(_until, end);
 
-            // Once the standby is ready, its last writes have arrived.
-            if (phase < FailoverPhase.Ready && isForced)
+            // The homes are handed back only after the standby's last writes have arrived.
+            if (phase < FailoverPhase.Returned && isForced && !row.Drained.Contains((site, began)))
             {
                 _forced.Add((site, began + AfterForce));
             }
@@ -42,6 +44,20 @@ public sealed class FailoverWindow
     /// </summary>
     public bool Covers(SiteAttempt attempt, long appliedAt) =>
         Any && (appliedAt <= _until || attempt.FirstTriedAt != 0);
+
+    /// <summary>Whether this site has always been the home of some rows. A range counts as the whole table.</summary>
+    internal bool WasAlwaysHome(string? self, SharedTable table, TouchedKeys keys)
+    {
+        var hasTaken = _row.Taken.Any(home => home.Base == table.BaseOrigin);
+        return table.Homes is { } homes
+            && homes
+                .Of(keys.End is null ? keys.Start.ToArray() : [], isPrefix: keys.End is not null)
+                .All(home =>
+                    home.Site == self
+                    && !homes.HasMoved(home.Prefix)
+                    && (!hasTaken || _row.Kept.Contains((table.BaseOrigin, home.Prefix)))
+                );
+    }
 
     /// <summary>The sites that may have applied an attempt from that time, although its rows are not here.</summary>
     internal IEnumerable<string> SitesInDoubt(long triedAt) =>

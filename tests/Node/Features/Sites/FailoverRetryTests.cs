@@ -119,6 +119,52 @@ public sealed class FailoverRetryTests : IDisposable
         Assert.Equal("""{"n":20}""", (await eu.GetAsync(Counter)).Text);
     }
 
+    [Theory]
+    [InlineData("eu", "us", FailoverPhase.Stopping)]
+    [InlineData("us", "eu", FailoverPhase.Returned)]
+    public async Task Unmarked_retry_waits_while_rows_move(string from, string to, FailoverPhase phase)
+    {
+        await using var first = await StartAsync(from);
+        await using var second = await StartAsync(to);
+        await ShareAsync(Newest, from == "eu" ? first : second, from == "eu" ? second : first);
+        await AddAsync(first, "arrived");
+        await second.SeesAsync("k", """{"n":1}""");
+        await PartAsync(first, second);
+
+        // A parted site would respond to its own query, so the handshake must fail.
+        var unreachable = UrlsOf(first).Replace("http:", "https:", StringComparison.Ordinal);
+        await second.WriteAsync("PUT", $"/v1/sites/{from}", unreachable);
+        await AddAsync(first, "behind");
+        var moving = new KnownFailovers([new("eu", "us", Turn: 1, phase, IsForced: false)], []);
+        await ProposeAsync(second, moving.ToConditionalWrite().Then[0]);
+
+        Assert.Equal(503, (await AddAsync(second, "behind")).Status);
+        Assert.Equal(200, (await AddAsync(second, "new", "Idempotency-Repeat: false")).Status);
+        await LinkAsync(first, second);
+        await UntilAsync(async () => (await AddAsync(second, "behind"))["Raft-Replayed"] == "true");
+    }
+
+    [Fact, Long]
+    public async Task Only_rows_that_the_lost_site_may_have_written_are_in_doubt()
+    {
+        const string Start = """{"sites":["eu","us"],"conflicts":"home","home":{"own":"us",""";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Start + """ "":"eu"}}""", eu, us);
+        await PartAsync(eu, us);
+        await SwitchAsync("failover?force=true", us, us);
+        await us.WriteAsync("PUT", Table, Start + """ "":"us","split":"us"}}""");
+
+        Assert.Equal((201, 504, 504), (await PutAsync("own"), await PutAsync("taken"), await PutAsync("split")));
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => await PutAsync("taken") == 201);
+
+        async Task<int> PutAsync(string key) =>
+            (
+                await us.SendAsync("PUT", $"{Table}/rows/{key}", "{}", $"Idempotency-Key: {key}", Retry, Patiently)
+            ).Status;
+    }
+
     [Fact, Long]
     public async Task Retry_is_unknown_until_a_site_returns_from_a_forced_failover()
     {

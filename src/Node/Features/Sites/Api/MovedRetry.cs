@@ -9,34 +9,48 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal static class MovedRetry
 {
-    /// <summary>Returns null if the retry need not wait.</summary>
-    public static Task? TryServe(
-        RequestContext request,
-        IEnumerable<string> tables,
-        Func<HomeRoute, IHomeChannel> channelTo
-    )
+    /// <summary>
+    /// Both sites write just before a failover and after a failback, while a load balancer moves its clients. For this
+    /// many microseconds, that counts as part of the move.
+    /// </summary>
+    private const long Overlap = 10 * TimeSpan.MicrosecondsPerSecond;
+
+    /// <summary>The failover whose other site a write with an idempotency key must wait for; null for none.</summary>
+    public static SiteFailover? FindFailover(RequestContext request)
     {
         if (
             request.Options.IsForwarded
-            || request.Node.Sites.Sessions.Self is not { } self
+            || request.Node.Sites.Sessions is not SiteSessions { Self: { } self } sessions
             || !PageFeatures.Of(self.Format).Receipts
+            || string.Equals(request.Repeat, "false", StringComparison.OrdinalIgnoreCase)
         )
         {
             return null;
         }
 
-        using var rows = request.ReadRows();
-        var known = KnownFailovers.Read(rows);
-        var failover = known.All.FirstOrDefault(one => one.PartnerOf(self.Name) is not null);
-        var mayOvertake = failover?.Phase switch
+        var known = sessions.Failovers;
+        foreach (var failover in known.All)
         {
-            FailoverPhase.Stopping or FailoverPhase.Stopped => !failover.IsForced && known.StandbyOf is null,
-            >= FailoverPhase.Returned => FailoverWindow
-                .Read(rows)
-                .Covers(default, SitePageBuilder.Now(request.Node.Consensus.Clock)),
-            _ => false,
-        };
-        if (!mayOvertake || SiteRow.Read(rows, failover!.PartnerOf(self.Name)!) is not { } site)
+            if (failover.PartnerOf(self.Name) is not null)
+            {
+                return MayOvertake(request, known, failover, isOwn: failover.Site == self.Name) ? failover : null;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns null if writes of these tables need not wait.</summary>
+    public static Task? TryServe(
+        RequestContext request,
+        SiteFailover failover,
+        IEnumerable<string> tables,
+        Func<HomeRoute, IHomeChannel> channelTo
+    )
+    {
+        using var rows = request.ReadRows();
+        var partner = failover.Site == request.Node.Sites.Sessions.Self?.Name ? failover.To : failover.Site;
+        if (SiteRow.Read(rows, partner) is not { } site || !PageFeatures.Of(site.Format).Receipts)
         {
             return null;
         }
@@ -47,6 +61,28 @@ internal static class MovedRetry
             && found.Sites.Contains(site.Name)
         );
         return table is null ? null : WaitAndServeAsync(request, site, table, failover.IsMoving, channelTo);
+    }
+
+    /// <summary>An unmarked write may be a retry too, but it waits only at the site to which the rows move.</summary>
+    private static bool MayOvertake(RequestContext request, KnownFailovers known, SiteFailover failover, bool isOwn)
+    {
+        var now = SitePageBuilder.Now(request.Node.Consensus.Clock);
+        var isMarked = SiteAttempts.IsRetry(request);
+        if (isMarked && failover.Phase >= FailoverPhase.Returned)
+        {
+            using var rows = request.ReadRows();
+            return FailoverWindow.Read(rows).Covers(default, now);
+        }
+
+        return failover.Phase switch
+        {
+            FailoverPhase.Preparing => !isOwn && (isMarked || Math.Abs(now - failover.Turn) < Overlap),
+            FailoverPhase.Stopping or FailoverPhase.Stopped => !failover.IsForced && known.StandbyOf is null,
+            // A standby that is ready may serve again by the time that the write is applied.
+            FailoverPhase.Ready or FailoverPhase.Returned => isOwn,
+            FailoverPhase.Ended => isOwn && Math.Abs(now - known.ChangedAt) < Overlap,
+            _ => false,
+        };
     }
 
     private static async Task WaitAndServeAsync(
@@ -67,7 +103,7 @@ internal static class MovedRetry
         var problem =
             isMoving && reply.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent)
                 ? HomeWrite.HomeUnavailableError(
-                    $"this retry must wait for the site {site.Name}, {reply.Why}; nothing was done"
+                    $"during a failover, this write must wait for the site {site.Name}, {reply.Why}; nothing was done"
                 )
                 : await request.Node.Sites.Sessions.WaitAsync(request, [table]);
         request.Options.OtherSites = seen;

@@ -36,7 +36,11 @@ internal sealed class SiteSessions : ISiteSessions
         }
     }
 
-    public OwnSite? Self
+    public OwnSite? Self => Current.Self;
+
+    public KnownFailovers Failovers => Current.Failovers;
+
+    private Identity Current
     {
         get
         {
@@ -46,11 +50,12 @@ internal sealed class SiteSessions : ISiteSessions
                 var self = OwnSite.Read(rows);
                 _identity = identity = new(
                     rows.Position.Revision,
-                    PageFeatures.Of(self?.Format).Sessions ? self : null
+                    PageFeatures.Of(self?.Format).Sessions ? self : null,
+                    KnownFailovers.Read(rows)
                 );
             }
 
-            return identity.Self;
+            return identity;
         }
     }
 
@@ -71,5 +76,5 @@ internal sealed class SiteSessions : ISiteSessions
         _waits.WaitAsync(request, tables, wait);
 
     /// <summary>This site's identity, with the revision at which it was read.</summary>
-    private sealed record Identity(long Revision, OwnSite? Self);
+    private sealed record Identity(long Revision, OwnSite? Self, KnownFailovers Failovers);
 }

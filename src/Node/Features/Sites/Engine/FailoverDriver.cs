@@ -62,6 +62,7 @@ internal sealed partial class FailoverDriver(LocalSite local, Func<string, LinkS
                 }
             }
 
+            await RecordDrainedAsync(known, leadershipEnded);
             await HandBackLeftoversAsync(known, leadershipEnded);
         }
         catch (LinkException changed) when (changed.Reason == LinkReason.Starting)
@@ -69,6 +70,26 @@ internal sealed partial class FailoverDriver(LocalSite local, Func<string, LinkS
             // A link or a client has changed what the step was decided by.
             local.Wake();
         }
+    }
+
+    /// <summary>Ends the doubt about retries that <see cref="FailoverWindow"/> has after a forced failover.</summary>
+    private Task RecordDrainedAsync(KnownFailovers known, CancellationToken leadershipEnded)
+    {
+        using var rows = local.Store.Read();
+        if (known.All.IsEmpty || OwnSite.Read(rows) is not { } self || !PageFeatures.Of(self.Format).Receipts)
+        {
+            return Task.CompletedTask;
+        }
+
+        var drained = known
+            .All.Where(one => IsRecorded(one) || new FailoverSteps(local, rows, one, self.Name, linkOf).IsDrained())
+            .ToList();
+        return drained.TrueForAll(IsRecorded)
+            ? Task.CompletedTask
+            : local.StoreAsync(known with { Drained = [.. drained] }, leadershipEnded);
+
+        bool IsRecorded(SiteFailover one) =>
+            known.Drained?.Any(old => old.Site == one.Site && old.Turn == one.Turn) == true;
     }
 
     private async Task HandBackLeftoversAsync(KnownFailovers known, CancellationToken leadershipEnded)

@@ -70,6 +70,12 @@ internal sealed class FailoverSteps(
             ? HandBack()
             : null;
 
+    /// <summary>Whether a site that was taken over by force has stopped, and all its writes are here.</summary>
+    public bool IsDrained() =>
+        failover is { IsForced: true, IsStandby: true }
+        && TakesSteps(failover.Site)
+        && WhyUnheard(failover.Site) is null;
+
     private FailoverStep AtActiveSite(string site) =>
         failover.Phase switch
         {

@@ -32,6 +32,15 @@ internal sealed record KnownFailovers(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long ChangedAt { get; init; }
 
+    /// <summary>The forced failovers whose standby has stopped since, and whose last writes are here.</summary>
+    public ImmutableArray<SiteFailover>? Drained { get; init; }
+
+    /// <summary>
+    /// This site's own homes in the tables of <see cref="Taken"/>, before it took any. A prefix that was added later
+    /// may have rows of the standby.
+    /// </summary>
+    public ImmutableArray<TakenHome>? Kept { get; init; }
+
     public static KnownFailovers Read(IRowReader rows) =>
         rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision) is { } row
             ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.KnownFailovers)! with
@@ -96,6 +105,7 @@ internal sealed record KnownFailovers(
             Taken = Taken.RemoveAll(home =>
                 !all.Exists(one => one.Site == home.From && (one.IsStandby || one.To != self))
             ),
+            Kept = Taken.IsEmpty ? null : Kept,
             StandbyOf = merged.Of(self) is { IsStandby: true } own ? own.To : null,
         };
     }

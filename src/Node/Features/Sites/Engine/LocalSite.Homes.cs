@@ -46,7 +46,21 @@ internal sealed partial record LocalSite
             var taken = some.SelectMany(move => Gains(move, self))
                 .Where(home => failovers.HasTakenOver(self, home.From))
                 .ToList();
-            failovers = failovers with { Taken = [.. failovers.Taken.Union(taken)] };
+            var firstTaken = taken
+                .Select(static home => home.Base)
+                .Except(failovers.Taken.Select(static home => home.Base))
+                .ToHashSet();
+            var kept =
+                from move in some
+                where firstTaken.Contains(move.After.Sharing.Base)
+                from home in move.Table.Definition.Homes
+                where home.Site == self
+                select new TakenHome(self, move.After.Sharing.Base, home.Prefix);
+            failovers = failovers with
+            {
+                Taken = [.. failovers.Taken.Union(taken)],
+                Kept = [.. kept.Union(failovers.Kept ?? [])],
+            };
             var ofFailovers = failovers.ToConditionalWrite();
             var write = ofFailovers with
             {

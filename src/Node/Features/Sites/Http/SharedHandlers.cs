@@ -18,7 +18,8 @@ namespace RaftCluster.Node.Features.Sites;
 internal sealed class SharedHandlers : ISharedHandlers
 {
     public Task? TryServeAtHome(Call call, Handler serveLocally) =>
-        TryRouteRow(call, serveLocally) ?? (IsKeyedRetry(call) ? TryDelayRow(call, serveLocally) : null);
+        TryRouteRow(call, serveLocally)
+        ?? (FindFailover(call) is { } failover ? TryDelayRow(call, failover, serveLocally) : null);
 
     private static Task? TryRouteRow(Call call, Handler serveLocally)
     {
@@ -53,13 +54,13 @@ internal sealed class SharedHandlers : ISharedHandlers
     public Task? TryTransactAtHome(Call call, TransactionInput input, byte[] body) =>
         HomeRouter.MayRouteToHome(call) && HomeRouter.HomeOf(call, [input]) is { } route
             ? SendTransactionAsync(call, route, input, body).AsTask()
-        : IsKeyedRetry(call) ? TryDelayTransaction(call, input, body)
+        : FindFailover(call) is { } failover ? TryDelayTransaction(call, failover, input, body)
         : null;
 
     public Task? TryBatchAtHome(Call call, BatchItem[] items, byte[] body) =>
         HomeRouter.MayRouteToHome(call) && HomeRouter.HomeOf(call, items.Select(static item => item.Input)) is { } route
             ? SendBatchAsync(call, route, items, body).AsTask()
-        : SiteAttempts.IsRetry(call) ? TryDelayBatch(call, items, body)
+        : MovedRetry.FindFailover(call) is { } failover ? TryDelayBatch(call, failover, items, body)
         : null;
 
     public ValueTask ServeVersionsAsync(Call call, Table table) => SharedRow.RespondAsync(call, table);
@@ -71,25 +72,32 @@ internal sealed class SharedHandlers : ISharedHandlers
 
     public ValueTask<Check> CheckLinksAsync(Call call, bool asksLeader) => SiteReadiness.CheckAsync(call, asksLeader);
 
-    private static bool IsKeyedRetry(Call call) =>
-        call.IsWrite && call.Options.IsRetryable && SiteAttempts.IsRetry(call);
+    private static SiteFailover? FindFailover(Call call) =>
+        call.IsWrite && call.Options.IsRetryable ? MovedRetry.FindFailover(call) : null;
 
-    // These three are apart from their callers, so that first attempts allocate no closure.
-    private static Task? TryDelayRow(Call call, Handler serveLocally) =>
-        TablePath.Read(call, out var table) is null ? TryDelay(call, [table], () => serveLocally(call)) : null;
+    // These three are apart from their callers, so that other writes allocate no closure.
+    private static Task? TryDelayRow(Call call, SiteFailover failover, Handler serveLocally) =>
+        TablePath.Read(call, out var table) is null
+            ? TryDelay(call, failover, [table], () => serveLocally(call))
+            : null;
 
-    private static Task? TryDelayTransaction(Call call, TransactionInput input, byte[] body) =>
-        TryDelay(call, TablesOf(input), () => WritePath.RunAsync(call, new TransactionWrite(input), body));
+    private static Task? TryDelayTransaction(Call call, SiteFailover failover, TransactionInput input, byte[] body) =>
+        TryDelay(call, failover, TablesOf(input), () => WritePath.RunAsync(call, new TransactionWrite(input), body));
 
-    private static Task? TryDelayBatch(Call call, BatchItem[] items, byte[] body) =>
+    private static Task? TryDelayBatch(Call call, SiteFailover failover, BatchItem[] items, byte[] body) =>
         TryDelay(
             call,
-            items.SelectMany(static item => TablesOf(item.Input)),
+            failover,
+            items.Where(static item => item.Key is not null).SelectMany(static item => TablesOf(item.Input)),
             () => BatchWrite.RunAsync(call, items, body)
         );
 
-    private static Task? TryDelay(Call call, IEnumerable<string> tables, Func<ValueTask> serve) =>
-        MovedRetry.TryServe(call, tables, row => new HomeChannel(call, row, [], serve));
+    private static Task? TryDelay(
+        Call call,
+        SiteFailover failover,
+        IEnumerable<string> tables,
+        Func<ValueTask> serve
+    ) => MovedRetry.TryServe(call, failover, tables, row => new HomeChannel(call, row, [], serve));
 
     private static IEnumerable<string> TablesOf(TransactionInput input) =>
         input.Tables().Select(static named => named.Table);
