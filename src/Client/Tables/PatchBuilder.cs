@@ -7,9 +7,9 @@ namespace RaftCluster.Client;
 
 /// <summary>Names the changes of a patch. The node applies them atomically, and changes nothing else.</summary>
 /// <remarks>
-/// A path consists of properties, list indexes and dictionary keys, as in <c>x => x.Lines[0].Count</c>. Cast to reach a
-/// property of a derived type. A later change overrides an earlier one, and a removal does not shift the indexes of
-/// the other changes.
+/// A path consists of properties, list indexes and dictionary keys, as in <c>x => x.Lines[0].Count</c>. It can't cast
+/// to a derived type. A later change overrides an earlier one, and a removal does not shift the indexes of the other
+/// changes.
 /// </remarks>
 /// <typeparam name="T">The type of the row.</typeparam>
 public sealed class PatchBuilder<T>
@@ -26,14 +26,7 @@ public sealed class PatchBuilder<T>
     public PatchBuilder<T> Set<TValue>(Expression<Func<T, TValue>> path, TValue value)
     {
         var target = new PatchPath(path, _type);
-        return Add(
-            new()
-            {
-                ["op"] = "set",
-                ["path"] = target.Segments,
-                ["value"] = JsonNode.Parse(target.Serialize(value)),
-            }
-        );
+        return Add(target, new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value)) });
     }
 
     /// <summary>
@@ -42,7 +35,7 @@ public sealed class PatchBuilder<T>
     /// <param name="path">The path, such as <c>x => x.Notes["gift"]</c>.</param>
     /// <exception cref="ArgumentException">The path is not part of the row's JSON.</exception>
     public PatchBuilder<T> Remove<TValue>(Expression<Func<T, TValue>> path) =>
-        Add(new() { ["op"] = "remove", ["path"] = new PatchPath(path, _type).Segments });
+        Add(new PatchPath(path, _type), new() { ["op"] = "remove" });
 
     internal byte[] Build(Action<PatchBuilder<T>> changes)
     {
@@ -51,8 +44,14 @@ public sealed class PatchBuilder<T>
         return Encoding.UTF8.GetBytes(_steps.Count == 0 ? "{}" : $"[{string.Join(',', _steps)}]");
     }
 
-    private PatchBuilder<T> Add(JsonObject step)
+    private PatchBuilder<T> Add(PatchPath target, JsonObject step)
     {
+        step["path"] = target.Segments;
+        if (target.CheckCase.Count > 0)
+        {
+            step["checkCase"] = target.CheckCase;
+        }
+
         _steps.Add(step.ToJsonString());
         return this;
     }

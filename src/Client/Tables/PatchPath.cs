@@ -31,12 +31,16 @@ internal sealed class PatchPath
 
     internal JsonArray Segments { get; } = [];
 
+    /// <summary>The positions of the segments that the type would also read in another letter case.</summary>
+    internal JsonArray CheckCase { get; } = [];
+
     /// <summary>Serializes a value as it would be at this place in a whole row.</summary>
     internal byte[] Serialize<TValue>(TValue value)
     {
-        var fits = value is null
+        var typed = value is int number && _converter is null ? Narrow(number) : (object?)value;
+        var fits = typed is null
             ? !_declared.IsValueType || Nullable.GetUnderlyingType(_declared) is not null
-            : _declared.IsInstanceOfType(value);
+            : _declared.IsInstanceOfType(typed);
         if (!fits)
         {
             throw Invalid($"the value must be of type {_declared.Name}");
@@ -58,8 +62,19 @@ internal sealed class PatchPath
             _numbers is { } numbers && (_shape.Element.Type ?? _shape.Type)?.Kind is JsonTypeInfoKind.None
                 ? new JsonSerializerOptions(_options) { NumberHandling = numbers }
                 : _options;
-        return JsonSerializer.SerializeToUtf8Bytes(value, options.GetTypeInfo(_declared));
+        return JsonSerializer.SerializeToUtf8Bytes(typed, options.GetTypeInfo(_declared));
     }
+
+    // The compiler widens a path to a short or a byte if the value is a literal.
+    private object Narrow(int number) =>
+        (Type.GetTypeCode(Nullable.GetUnderlyingType(_declared) ?? _declared), number) switch
+        {
+            (TypeCode.Byte, >= 0 and <= byte.MaxValue) => (byte)number,
+            (TypeCode.SByte, >= sbyte.MinValue and <= sbyte.MaxValue) => (sbyte)number,
+            (TypeCode.Int16, >= short.MinValue and <= short.MaxValue) => (short)number,
+            (TypeCode.UInt16, >= 0 and <= ushort.MaxValue) => (ushort)number,
+            _ => (object)number,
+        };
 
     private void Follow(Expression? step)
     {
@@ -68,8 +83,14 @@ internal sealed class PatchPath
             case ParameterExpression:
                 break;
             case UnaryExpression { NodeType: ExpressionType.Convert or ExpressionType.TypeAs } cast:
+                if (!cast.Operand.Type.IsValueType && !cast.Type.IsAssignableFrom(cast.Operand.Type))
+                {
+                    throw Invalid(
+                        $"the stored value may not be a {cast.Type.Name}, so set the whole value without a cast"
+                    );
+                }
+
                 Follow(cast.Operand);
-                _shape = cast.Type.IsAssignableFrom(cast.Operand.Type) ? _shape : _shape.Of(cast.Type);
                 break;
             case MemberExpression { Member.Name: "Value", Expression: { } owner }
                 when Nullable.GetUnderlyingType(owner.Type) is not null:
@@ -99,6 +120,11 @@ internal sealed class PatchPath
                 one is { Get: not null, IsExtensionData: false, AttributeProvider: System.Reflection.MemberInfo member }
                 && member.Name == name
             ) ?? throw Invalid($"{name} is not serialized as a field of its own");
+        if (_options.PropertyNameCaseInsensitive)
+        {
+            CheckCase.Add((JsonNode)Segments.Count);
+        }
+
         Segments.Add((JsonNode)property.Name);
         (_declared, _converter) = (property.PropertyType, property.CustomConverter);
         _numbers = property.NumberHandling ?? _shape.Type!.NumberHandling;

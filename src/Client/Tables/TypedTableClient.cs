@@ -79,7 +79,8 @@ public class TableClient<T>
     /// keeps its lease, and the columns that <typeparamref name="T"/> lacks. A table without a leader rejects this.
     /// </summary>
     /// <remarks>
-    /// Nulls and defaults are stored even if the serializer omits them. A changed list element is replaced as a whole:
+    /// Nulls and defaults are stored even if the serializer omits them. But the column's default applies in a new row,
+    /// and for a null that the column forbids. A changed list element is replaced as a whole:
     /// see <see cref="WriteOptions.ProtectUnknownFields"/>.
     /// </remarks>
     /// <param name="key">The row's key.</param>
@@ -118,7 +119,7 @@ public class TableClient<T>
         return new TypedUpdate<T>(Rows, _type, change, mayDecline: true).RunAsync(key, options, cancellationToken);
     }
 
-    /// <summary>Atomically replaces or removes the named parts of a row. It needs nodes of 0.7.0 or later.</summary>
+    /// <summary>Atomically replaces or removes the named parts of a row. It requires state version 9.</summary>
     /// <param name="key">The row's key.</param>
     /// <param name="changes">Names the changes. It is called once.</param>
     /// <param name="options">The precondition and the durability.</param>

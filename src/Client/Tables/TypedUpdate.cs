@@ -10,7 +10,7 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Func<T?, T?> change, bool mayDecline)
 {
-    // The columns that neither the stored row nor the caller's change has. The table may lack them or forbid a null.
+    // The columns to leave out if the table rejects them: it may lack them, or have a default in place of a null.
     private List<string> _optional = [];
     private JsonObject _row = [];
 
@@ -116,13 +116,22 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
                 : throw new JsonException("A row of a table is a JSON object. To write nothing, use TryUpdateAsync.");
         }
 
-        if (mayDecline && read is not null && JsonNode.DeepEquals(before, after))
+        if (read is null)
+        {
+            // As in a put, the columns that the serializer omits get their defaults, such as a generated id.
+            (_row, _optional) = (after, []);
+            _takesDefault =
+                type.PolymorphismOptions is not null || type.Properties.Any(one => !after.ContainsKey(one.Name));
+            return json;
+        }
+
+        if (mayDecline && JsonNode.DeepEquals(before, after))
         {
             return null;
         }
 
         var shape = new JsonShape(type);
-        var stored = read is null ? [] : JsonNode.Parse(read.Value.Span)!.AsObject();
+        var stored = JsonNode.Parse(read.Value.Span)!.AsObject();
         var wanted = TypedJson.Columns(changed!, type, before);
         _row = RowOverlay.Apply(stored, before, after, shape, options.ProtectUnknownFields);
         var omitted = wanted
@@ -134,13 +143,14 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         );
 
         // The node fills an omitted column with its default. It has none for a field that an existing row lacks.
-        foreach (
-            var name in omitted.Where(name => read is null || wanted[name] is not null || !_optional.Contains(name))
-        )
+        foreach (var name in omitted.Where(name => wanted[name] is not null || !_optional.Contains(name)))
         {
             _row[shape.NameIn(stored, name) ?? name] = wanted[name]?.DeepClone();
         }
 
+        _optional.AddRange(
+            omitted.Where(name => wanted[name] is null).Select(name => shape.NameIn(stored, name)).OfType<string>()
+        );
         Complete(_row, wanted, AsRead(before), after, shape);
         _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
         return MergePatch.Bytes(_row);
@@ -176,8 +186,8 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
                 when (rejected.Problem is { Status: 400, Field: { } name } && _optional.Contains(name))
             {
                 _ = _optional.Remove(name);
+                _takesDefault |= _row[name] is null;
                 _ = _row.Remove(name);
-                _takesDefault |= options?.When == Precondition.Absent;
                 json = MergePatch.Bytes(_row);
             }
         }

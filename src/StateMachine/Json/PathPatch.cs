@@ -16,7 +16,8 @@ public static class PathPatch
 {
     /// <summary>Why a patch can't be applied to a row.</summary>
     public const string Mismatch =
-        "a path of the patch does not match the row: a name needs an object, and an index an existing array element";
+        "a path of the patch does not match the row: a name needs an object, and an index an existing array element"
+        + "; a name in checkCase must not be stored in another letter case";
 
     /// <summary>Returns the patched row; null if the patch is malformed, or a path does not match the row.</summary>
     /// <param name="missing">As for <see cref="MergePatch.Apply"/>.</param>
@@ -79,7 +80,18 @@ public static class PathPatch
                         ? new Segment(segment.GetString(), Index: 0)
                         : new Segment(Name: null, segment.GetInt32())
                 );
-            steps.Add(new Step([.. segments], step.TryGetProperty("value", out var value) ? value : default));
+            var checksCase = step.TryGetProperty("checkCase", out var positions);
+            if (checksCase && !ArePositionsIn(path, positions))
+            {
+                return null;
+            }
+
+            steps.Add(
+                new Step([.. segments], step.TryGetProperty("value", out var value) ? value : default)
+                {
+                    CheckCase = checksCase ? [.. positions.EnumerateArray().Select(static one => one.GetInt32())] : [],
+                }
+            );
         }
 
         return steps;
@@ -95,6 +107,42 @@ public static class PathPatch
                 segment.ValueKind == JsonValueKind.String
                 || (segment.ValueKind == JsonValueKind.Number && segment.TryGetInt32(out var index) && index >= 0)
             );
+
+    /// <summary>Whether it is a list of positions at which a valid path has names.</summary>
+    public static bool ArePositionsIn(JsonElement path, JsonElement positions) =>
+        positions.ValueKind == JsonValueKind.Array
+        && positions.GetArrayLength() <= path.GetArrayLength()
+        && positions
+            .EnumerateArray()
+            .All(one =>
+                one.ValueKind == JsonValueKind.Number
+                && one.TryGetInt32(out var at)
+                && at >= 0
+                && at < path.GetArrayLength()
+                && path[at].ValueKind == JsonValueKind.String
+            );
+
+    /// <summary>Whether a valid patch removes an array element, so that a retry would remove the next one.</summary>
+    public static bool RemovesElement(ReadOnlyMemory<byte> json)
+    {
+        using var patch = UserJson.TryParse(json);
+        return Read(patch!.RootElement)!.Exists(static step => step.Removes && step.Path[^1].Name is null);
+    }
+
+    /// <summary>The fields whose names differ only in letter case from one that a step wants checked.</summary>
+    internal static IEnumerable<string> InOtherCase(IEnumerable<string> fields, IEnumerable<Step> steps, int depth)
+    {
+        var names = steps
+            .Where(step => step.CheckCase.Contains(depth))
+            .Select(step => step.Path[depth].Name!)
+            .Distinct()
+            .ToLookup(Fold);
+        return names.Count == 0 ? [] : fields.Where(stored => names[Fold(stored)].Any(name => name != stored));
+
+        // Only ASCII, because replicas must agree whichever Unicode version their runtime has.
+        static string Fold(string name) =>
+            string.Concat(name.Select(static one => char.IsAsciiLetter(one) ? char.ToUpperInvariant(one) : one));
+    }
 
     /// <summary>A step that ends at this value overrides all earlier steps at or below it.</summary>
     private static Edit Resolve(JsonElement value, IEnumerable<Step> steps, int depth)
@@ -178,6 +226,11 @@ public static class PathPatch
             }
         }
 
+        if (InOtherCase(fields.Keys, steps.SelectMany(static group => group), depth - 1).Any())
+        {
+            return false;
+        }
+
         foreach (var group in steps)
         {
             fields.TryAdd(group.Key.Name!, default);
@@ -205,6 +258,12 @@ public static class PathPatch
 
     internal sealed record Step(Segment[] Path, JsonElement Value)
     {
+        /// <summary>The positions of the names that must not be stored in another letter case.</summary>
+        public int[] CheckCase { get; init; } = [];
+
+        /// <summary>The column, and the field in it if the path names one.</summary>
+        public (string Column, string? Entry) Target => (Path[0].Name!, Path.ElementAtOrDefault(1).Name);
+
         public bool Removes => Value.ValueKind == JsonValueKind.Undefined;
     }
 

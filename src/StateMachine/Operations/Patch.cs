@@ -176,6 +176,12 @@ public abstract partial record Operation
                 return null;
             }
 
+            if (hasPaths)
+            {
+                var sets = PathPatch.Read(patch.RootElement)!.Where(static step => !step.Removes);
+                rows.AddNamed(table, row.Key.Span, sets.Select(static step => step.Target));
+            }
+
             return rows.Put(table, row.Key.Span, row.ContentType, merged, row.Lease);
         }
 

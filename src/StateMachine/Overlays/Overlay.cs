@@ -205,6 +205,10 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         return after.Version;
     }
 
+    /// <summary>Records what a patch sets by name. A shared table counts it as written even if unchanged.</summary>
+    public void AddNamed(string table, ReadOnlySpan<byte> key, IEnumerable<(string Column, string? Entry)> targets) =>
+        (Touch(table, key).Named ??= []).AddRange(targets);
+
     /// <summary>Overrides the version of a row that this transaction has put.</summary>
     public void SetVersion(string table, ReadOnlySpan<byte> key, long version)
     {

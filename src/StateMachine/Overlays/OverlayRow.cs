@@ -17,6 +17,9 @@ internal sealed class OverlayRow(RowId id, in RowMetadata before)
 
     public ReadOnlyMemory<byte> Value { get; set; }
 
+    /// <summary>What the transaction's patches have set by name; null for nothing.</summary>
+    public List<(string Column, string? Entry)>? Named { get; set; }
+
     /// <summary>Whether the row has a net change. A row that was created and removed again has none.</summary>
     public bool IsChanged => Before.Exists || Metadata.Exists;
 

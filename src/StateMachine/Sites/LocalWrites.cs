@@ -268,7 +268,8 @@ internal static class LocalWrites
             table,
             before,
             stamp,
-            row.Metadata.Exists ? row.Value : (ReadOnlyMemory<byte>?)null
+            row.Metadata.Exists ? row.Value : (ReadOnlyMemory<byte>?)null,
+            row.Named?.ToLookup(static one => one.Column, static one => one.Entry)
         );
         // Store the merged form, so that the row has the same bytes at all sites.
         rows.SetValue(row, merged.Newest!.Content);

@@ -21,13 +21,15 @@ internal static class MergedWrites
     /// <summary>Returns a row's record after a local put or delete.</summary>
     /// <param name="rows">The transaction's rows, in which the other sites' page formats are looked up.</param>
     /// <param name="value">The new value; null to delete the row.</param>
+    /// <param name="named">As for <see cref="MergedEdit.Put"/>.</param>
     public static RowVersions Write(
         Overlay rows,
         SharedTables shared,
         SharedTable table,
         RowVersions before,
         in Stamp stamp,
-        ReadOnlyMemory<byte>? value
+        ReadOnlyMemory<byte>? value,
+        ILookup<string, string?>? named = null
     )
     {
         var row = SharedRows.ToMergedRow(before, table.Columns!);
@@ -48,7 +50,7 @@ internal static class MergedWrites
         }
 
         var edit = new MergedEdit(row, stamp, table.Forms);
-        edit.Put(json);
+        edit.Put(json, named: named);
         return RowVersions.Of(edit.End(head: default, mayBranch));
     }
 

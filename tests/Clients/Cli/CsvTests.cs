@@ -268,6 +268,7 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\nA,5\nTotal:,5", "", "A|x=5 Total:|x=5", "row of totals")]
     [InlineData("key;x\na;0,1\nb;0,2\nc;4\nrazem;4,3", "", "a|x=0.1 b|x=0.2 c|x=4 razem|x=4.3", "row of totals")]
     [InlineData("key,x,pay\na,1,45000\nb,2,61000\nc,3,39000", "", "a|x=1|pay=45000 b|x=2|pay=61000 c|x=3|pay=39000")]
+    [InlineData("key,candidate_id,timeout_ms\n1,10001,30000", "", "1|candidate_id=10001|timeout_ms=30000")]
     [InlineData("key,paidAt\n1,45292.5", "", "1|paidAt=45292.5", "2024-01-01")]
     [InlineData("key,x\n1,45292\n2,45300\n3,44000", "", "1|x=45292 2|x=45300 3|x=44000", "serial dates")]
     [InlineData("key,date\n1,45292", "--column date:number", "1|date=45292")]

@@ -322,6 +322,21 @@ public sealed class UndoCommandTests
         static string Put(string key, int fee, int n) => IndexedTable.PutOf(key, $$"""{"fee":{{fee}},"n":{{n}}}""");
     }
 
+    [Fact]
+    public async Task Column_of_a_row_that_was_inserted_again_gets_the_inserted_value()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"s":"deleted","n":1}""");
+        var before = node.Store.Applied.Revision;
+        await node.SendAsync("DELETE", "/v1/tables/t/rows/a");
+        await node.RowAsync("a", """{"s":"ok","n":1}""");
+        await node.RowAsync("a", """{"s":"bad","n":2}""");
+
+        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {node.Store.Applied.Revision} --column s --yes");
+
+        Assert.Equal("a", await node.KeysAsync("where=s:eq:ok&where=n:eq:2"));
+    }
+
     [Theory]
     [InlineData("--column typo --overwrite", ExitCodes.Rejected, "bad")]
     [InlineData("--column s", ExitCodes.Ok, "bad")]

@@ -51,7 +51,7 @@ public sealed class NamedPatchTests : AccountTests
             (p => p.Remove(x => x.Plan), "'plan':'gold',", kind == "free" ? "" : "'plan':null,"),
             (p => p.Set(x => x.Payment!.Amount, 1).Set(x => x.Payment, new Payment(0)), "5,'new':2", "0"),
             (
-                p => p.Set(x => x.Payment, new Card(1)).Set(x => ((Card)x.Payment!).Brand, null),
+                p => p.Set(x => x.Payment, new Card(2) { Brand = null }).Set(x => x.Payment!.Amount, 1),
                 "'amount':5,'new':2",
                 "'$type':'card','brand':null,'amount':1"
             ),
@@ -81,6 +81,50 @@ public sealed class NamedPatchTests : AccountTests
             kind == "transaction"
                 ? Client.Transaction().Then(accounts.PatchOperation("1", changes)).CommitAsync(null, Cancellation)
                 : accounts.PatchAsync("1", changes, null, Cancellation);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Property_in_another_letter_case_fails_but_a_key_does_not(bool isLeaderless)
+    {
+        const string Mixed = "{'Plan':'gold','notes':{'A':'x'},'payment':{'Amount':5}}";
+        await StoreAsync(Mixed, isLeaderless ? new() { Leaderless = new(), Conflicts = ConflictRule.Merge } : null);
+        var accounts = Client.Table("t", TypeOf<Account>(JsonSerializerOptions.Web));
+        Action<PatchBuilder<Account>>[] patches = [p => p.Remove(x => x.Plan), p => p.Set(x => x.Payment!.Amount, 1)];
+        foreach (var patch in patches)
+        {
+            var failed = await Assert.ThrowsAsync<RaftClusterException>(() =>
+                accounts.PatchAsync("1", patch, null, Cancellation)
+            );
+            Assert.Equal("conflict", failed.Code);
+        }
+
+        await accounts.PatchAsync("1", p => p.Set(x => x.Notes!["a"], "y"), null, Cancellation);
+        Assert.Equal(Mixed.Replace("'x'", "'x','a':'y'", StringComparison.Ordinal), await StoredAsync());
+    }
+
+    [Theory, InlineData("Idempotency-Key", 400), InlineData("Idempotency-Repeat", 504)]
+    public async Task Leaderless_removal_by_index_is_rejected_if_it_may_be_repeated(string header, int status)
+    {
+        await StoreAsync("{'b':[1,2]}", new() { Leaderless = new(), Conflicts = ConflictRule.Merge });
+        using var http = new HttpClient();
+        using var body = new StringContent("""[{"op":"remove","path":["b",0]}]""", Encoding.UTF8, "application/json");
+        http.DefaultRequestHeaders.Add(header, "maybe");
+
+        using var response = await http.PatchAsync(new Uri(Url, "/v1/tables/t/rows/1"), body, Cancellation);
+
+        Assert.Equal((status, "{'b':[1,2]}"), ((int)response.StatusCode, await StoredAsync()));
+    }
+
+    [Fact]
+    public async Task Literal_sets_a_short_if_it_fits()
+    {
+        await StoreAsync("{}");
+        var rows = Client.Table("t", TypeOf<Dictionary<string, short>>(JsonSerializerOptions.Web));
+
+        await rows.PatchAsync("1", p => p.Set(x => x["n"], 5), null, Cancellation);
+
+        Assert.Equal("{'n':5}", await StoredAsync());
+        Assert.Throws<ArgumentException>(() => rows.PatchOperation("1", p => p.Set(x => x["n"], 70_000)));
     }
 
     [Fact]
@@ -116,6 +160,7 @@ public sealed class NamedPatchTests : AccountTests
             ("'remove','path':['lines',-1]", "path"),
             ("'set','path':['plan','a'],'value':1", "path"),
             ($"'set','path':['notes'{string.Concat(Enumerable.Repeat(",'a'", 46))}],'value':[[]]", "path"),
+            ("'remove','path':['plan'],'checkCase':[1]", "checkCase"),
             ("'add','column':'credits'", "op"),
         ];
         foreach (var (step, field) in cases)
@@ -132,6 +177,7 @@ public sealed class NamedPatchTests : AccountTests
         Action<PatchBuilder<Account>>[] mistakes =
         [
             p => p.Remove(x => x),
+            p => p.Set(x => ((Card)x.Payment!).Brand, ""),
             p => p.Set(x => x.Secret, ""),
             p => p.Set(x => x.Lines.Count, 1),
             p => p.Set(x => x.Credits, 1.5),

@@ -80,14 +80,22 @@ public sealed class TypedUpdateTests : AccountTests
                 );
 
                 var stored = (await StoredAsync(key)).Replace('\'', '"');
-                Assert.Equal(meant, JsonSerializer.Serialize(returned.Value));
                 Assert.Equal(
-                    meant,
+                    JsonSerializer.Serialize(returned.Value),
                     JsonSerializer.Serialize(JsonSerializer.Deserialize<Account>(stored, JsonSerializerOptions.Web))
                 );
+                if (key != "1")
+                {
+                    // A new row is stored as by a put.
+                    await accounts.PutAsync("put", JsonSerializer.Deserialize<Account>(meant)!, null, Cancellation);
+                    Assert.Equal(await StoredAsync("put"), await StoredAsync(key));
+                    continue;
+                }
+
+                Assert.Equal(meant, JsonSerializer.Serialize(returned.Value));
                 var row = JsonNode.Parse(stored)!;
                 Assert.Equal($"{returned.Value.Stage}", (string?)row["state"]);
-                Assert.Equal(key == "1" || hasColumns ? 2 : null, (int?)row["new"]);
+                Assert.Equal(2, (int?)row["new"]);
                 Assert.Null(row["secret"]);
                 Assert.All(
                     row["lines"]!.AsArray(),
@@ -110,11 +118,11 @@ public sealed class TypedUpdateTests : AccountTests
         await Assert.ThrowsAsync<RaftClusterException>(() =>
             Accounts.UpdateAsync("1", one => one! with { Active = false }, null, Cancellation)
         );
-        await Assert.ThrowsAsync<RaftClusterException>(() =>
-            Accounts.UpdateAsync("1", one => one! with { Plan = null }, null, Cancellation)
-        );
 
         Assert.Equal(("{'plan':'gold'}", "trial"), (await StoredAsync(), created.Value.Plan));
+
+        var reset = await Accounts.UpdateAsync("1", one => one! with { Plan = null }, null, Cancellation);
+        Assert.Equal(("{'plan':'trial'}", "trial"), (await StoredAsync(), reset.Value.Plan));
     }
 
     [Fact]

@@ -39,6 +39,9 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             return null;
         }
 
+        // A row that was inserted again has nothing to do with the deleted one.
+        before = before?.Created == after.Created ? before : null;
+
         // A job also hits the rows that clients insert while it runs.
         var right = before ?? History?.AsInserted(after);
         var isComparable = before?.Revision != after.Revision || KeptColumns;

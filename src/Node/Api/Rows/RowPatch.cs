@@ -25,7 +25,8 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
             return Plan.Reject(
                 Problem.Malformed(
                     "body",
-                    $"body is a list of steps, which needs a merged table without a leader, "
+                    "body is a list without a set or remove step. JSON Patch is not supported. "
+                        + "Any other step needs a merged table without a leader, "
                         + $"and {found.Name} has a leader: "
                         + "send a merge patch, which is an object, or a transaction with add"
                 )

@@ -104,13 +104,31 @@ internal static class PathPatchInput
 
         var path = reader.Required("path");
         var value = op == "set" ? reader.Required("value") : _null;
+        var checkCase = reader.Optional("checkCase");
         reader.End();
         if ((reader.Fault ?? Check(definition, path, value)) is { } error)
         {
             return error;
         }
 
+        if (checkCase is not null && !PathPatch.ArePositionsIn(path, checkCase.Value))
+        {
+            return new ValidationError("checkCase", "must be a list of positions of names in the path, counted from 0");
+        }
+
         json.WriteStartObject();
+        if (checkCase is { } positions)
+        {
+            // A declared column's name is exact, and a row may still hold a dropped column in another letter case.
+            json.WriteStartArray("checkCase");
+            foreach (var position in positions.EnumerateArray().Where(one => definition.IsFree || one.GetInt32() > 0))
+            {
+                position.WriteTo(json);
+            }
+
+            json.WriteEndArray();
+        }
+
         json.WritePropertyName("path");
         JsonText.WriteValue(json, path);
         if (!definition.IsFree && path.GetArrayLength() == 1)

@@ -79,6 +79,11 @@ internal static class RowSpec
         ObjectOf(
                 Required("op", Words(LeaderlessDefinition.StepNames.Concat(PathPatchInput.StepNames))),
                 Optional("path", ArrayOf(Any), "For set and remove: a column, then field names and array indexes."),
+                Optional(
+                    "checkCase",
+                    ArrayOf(Number),
+                    "Positions in path whose names must not exist in another letter case."
+                ),
                 Optional("column", Text, "For add, a sum column; for addElement and removeElement, a set column."),
                 Optional("by", Number, "The amount of add; 1 when absent."),
                 Optional("value", Any, "The value to set, the element, or the object that patch merges into the row.")

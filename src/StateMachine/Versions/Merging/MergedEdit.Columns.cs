@@ -34,6 +34,26 @@ public sealed partial class MergedEdit
         }
     }
 
+    /// <summary>
+    /// Sets a column that a patch names. The named entries of a map (all, for a null) count as written even if they are
+    /// unchanged, so that they win over an earlier write.
+    /// </summary>
+    private void SetNamed(string name, JsonElement value, IEnumerable<string?> entries)
+    {
+        Set(name, value, read: null, isExplicit: true);
+        if (RuleOf(name).For(value) == ColumnRule.Map)
+        {
+            var named = entries.ToHashSet();
+            foreach (
+                var entry in value.EnumerateObject().Where(one => named.Contains(null) || named.Contains(one.Name))
+            )
+            {
+                OpenCollection(name)
+                    .Set(ItemName.OfMember(entry), _writerStamp, JsonIdentity.BytesOf(entry.Value).ToArray());
+            }
+        }
+    }
+
     private void SetPlainValue(string name, JsonElement value, ReadContext? read, bool isExplicit)
     {
         var json = JsonIdentity.BytesOf(value).ToArray();

@@ -91,7 +91,8 @@ public sealed partial class MergedEdit
     /// <param name="read">
     /// What the client has read, so that only its changes are written; null to compare with the current row.
     /// </param>
-    public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
+    /// <param name="named">The columns that count as written even if unchanged, each with its named entries.</param>
+    public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null, ILookup<string, string?>? named = null)
     {
         // The context helps only if the row exists, and the context lists the values that were read. That of a large
         // row does not. But then the caller has checked that the row is still as it was read (IsUsableFor), so the
@@ -104,6 +105,12 @@ public sealed partial class MergedEdit
         )
         {
             specified.Add(member.Name);
+            if (named?.Contains(member.Name) == true)
+            {
+                SetNamed(member.Name, member.Value, named[member.Name]);
+                continue;
+            }
+
             // Not explicit: a value that is unchanged keeps its old stamp.
             Set(member.Name, member.Value, read, isExplicit: false);
         }
@@ -183,7 +190,9 @@ public sealed partial class MergedEdit
     public void PatchPaths(ReadOnlyMemory<byte> json)
     {
         using var patch = JsonIdentity.Parse(json);
-        foreach (var steps in PathPatch.Read(patch.RootElement)!.GroupBy(static step => step.Path[0].Name!))
+        var all = PathPatch.Read(patch.RootElement)!;
+        HasMismatch |= PathPatch.InOtherCase(_columns.Keys, all, depth: 0).Any(name => VisibleValue(name) is not null);
+        foreach (var steps in all.GroupBy(static step => step.Path[0].Name!))
         {
             using var before = VisibleValue(steps.Key) is { } visible ? JsonIdentity.Parse(visible) : null;
             var patched = PathPatch.ApplyAt(before?.RootElement ?? default, steps, depth: 1);
@@ -195,17 +204,7 @@ public sealed partial class MergedEdit
             }
 
             using var after = JsonIdentity.Parse(patched);
-            Set(steps.Key, after.RootElement, read: null, isExplicit: true);
-            if (RuleOf(steps.Key).For(after.RootElement) == ColumnRule.Map)
-            {
-                // A named entry counts as written even if it is unchanged, so that it wins over an earlier write.
-                var named = steps.Select(static step => step.Path.ElementAtOrDefault(1).Name).ToHashSet();
-                foreach (var entry in after.RootElement.EnumerateObject().Where(entry => named.Contains(entry.Name)))
-                {
-                    OpenCollection(steps.Key)
-                        .Set(ItemName.OfMember(entry), _writerStamp, JsonIdentity.BytesOf(entry.Value).ToArray());
-                }
-            }
+            SetNamed(steps.Key, after.RootElement, steps.Select(static step => step.Target.Entry));
         }
     }
 

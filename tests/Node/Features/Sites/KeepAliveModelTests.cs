@@ -34,6 +34,29 @@ public sealed class KeepAliveModelTests
         Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), removes), iter: 150, threads: 1);
     }
 
+    [Fact]
+    public void Set_to_the_current_value_wins_over_an_earlier_concurrent_write()
+    {
+        using ModelSite one = Site(0, "merge", '5'),
+            two = Site(1, "merge", '5'),
+            three = Site(2, "merge", '5');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+
+        two.Do(new Operation.Patch("t", Bytes("k"), Bytes("""{"a":2,"b":2}"""), MustExist: true));
+        _now += 100 * TtlMs;
+        one.Do(
+            new Operation.Patch("t", Bytes("k"), Bytes("""[{"path":["a"],"value":1}]"""), MustExist: true)
+            {
+                HasPaths = true,
+            }
+        );
+        Meet(sites);
+
+        Assert.All(sites, static site => Assert.Equal(WithB, site.Leased("k")?.Value));
+    }
+
     [Theory]
     [InlineData("newest")]
     [InlineData("record")]

@@ -275,7 +275,9 @@ internal sealed class ModelSite : IDisposable
     public void Do(params Operation[] operations)
     {
         var transaction = EntryCodec.EncodeTransactionWithFormat(
-            EntryFormats.OfSharedExpiry,
+            operations is [Operation.Patch { HasPaths: true }]
+                ? EntryFormats.OfPathPatches
+                : EntryFormats.OfSharedExpiry,
             Transaction.Of(operations)
         );
         _log.Add(EntryOf(_clock(), transaction));

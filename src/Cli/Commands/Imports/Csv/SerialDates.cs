@@ -13,7 +13,7 @@ internal sealed partial class SerialDates(int place, string name)
     private const int Year2040 = 51_136;
     private const int MinCellsWithoutName = 3;
 
-    private readonly bool _isNamedAsDate = DateWord().IsMatch(name);
+    private readonly bool _isNamedAsDate = DateWord().IsMatch(name) && !NumberWord().IsMatch(name);
     private (long Line, string Text, int Day)? _first;
     private long _serials;
     private bool _hasDates;
@@ -64,4 +64,11 @@ internal sealed partial class SerialDates(int place, string name)
         RegexOptions.CultureInvariant
     )]
     private static partial Regex DateWord();
+
+    /// <summary>Matches the name of an id or a duration, which may contain a date word by chance.</summary>
+    [GeneratedRegex(
+        "(?i:timeout|[ _](id|ms|seconds|count)$)|[a-z](Id|ID|Ms|Seconds|Count)$",
+        RegexOptions.CultureInvariant
+    )]
+    private static partial Regex NumberWord();
 }

@@ -167,12 +167,11 @@ internal static partial class ReplicaRowRequests
 
     /// <summary>
     /// Returns the error for options that can't be combined with these steps; null if there is none. An addition to a
-    /// sum can't rely on an idempotency key, and no step takes a context.
+    /// sum or a removal by index can't rely on an idempotency key, and no step takes a context.
     /// </summary>
     public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry)
     {
-        var addsToSums = steps.Exists(static step => step.Kind == StepKind.Add);
-        if (addsToSums && RejectKeyWithoutRetryInfo(request, retry) is { } problem)
+        if (steps.Exists(static step => step.CountsTwice()) && RejectKeyWithoutRetryInfo(request, retry) is { } problem)
         {
             return problem;
         }
@@ -269,7 +268,7 @@ internal static partial class ReplicaRowRequests
             : Problem.Malformed(
                 HeaderNames.IdempotencyKey,
                 "a table without a leader keeps no idempotency keys, "
-                    + "so a change of a sum that is sent again would count "
+                    + "so a change of a sum or a removal by index that is sent again would count "
                     + "twice; nothing was done. "
                     + "Leave the key out, and send the request once"
             );

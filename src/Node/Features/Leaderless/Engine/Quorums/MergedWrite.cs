@@ -214,7 +214,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     private RowOutcome? CheckPutOrSteps(MergedRow row)
     {
         var requested = write.Request;
-        if (MayAddToSumTwice())
+        if (MayCountTwice())
         {
             return new RowOutcome.RetryRejected();
         }
@@ -238,16 +238,15 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         return isContextStale ? new RowOutcome.StaleContext() : null;
     }
 
-    /// <summary>Whether this may be a retry that adds to a sum, to which an earlier attempt has added too.</summary>
-    private bool MayAddToSumTwice()
+    /// <summary>Whether this may be a retry that repeats an addition, or the removal of an array element.</summary>
+    private bool MayCountTwice()
     {
         var requested = write.Request;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
 
-        // Assigning a sum twice is harmless, but adding is not. A write adds if it has a step "add", or if it does not
-        // assign its sums, and so adds their differences.
-        var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
-        return requested.Retry is { MayBeRetry: true } && hasSums && addsToSums;
+        // Assigning a sum twice is harmless, but adding is not. A write that does not assign adds the differences.
+        return requested.Retry is { MayBeRetry: true }
+            && ((hasSums && !AssignsSums) || requested.Steps?.Any(static step => step.CountsTwice()) == true);
     }
 
     /// <summary>Whether the request names more than <paramref name="max"/> set elements and map members.</summary>

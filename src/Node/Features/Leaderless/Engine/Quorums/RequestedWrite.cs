@@ -24,7 +24,12 @@ internal enum StepKind
 /// <summary>A step: a change of some columns of a row in such a table, in place of a put of the complete row.</summary>
 /// <param name="Column">To which column; empty for a patch.</param>
 /// <param name="Json">The patch, the amount or the element.</param>
-internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMemory<byte> Json);
+internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMemory<byte> Json)
+{
+    /// <summary>Whether a second attempt would add again, or remove another array element.</summary>
+    public bool CountsTwice() =>
+        Kind == StepKind.Add || (Kind == StepKind.Paths && StateMachine.Json.PathPatch.RemovesElement(Json));
+}
 
 /// <summary>
 /// A client's write to a row of a table without a leader: a put (<see cref="Value"/>), changes of single columns
