@@ -35,8 +35,7 @@ internal sealed record Failure(
                 Outcome.Unknown
             )
             {
-                IsRetryUnsafe = unknown.Problem?.Field is { } header
-                    && (header is "Idempotency-Repeat" || header.Equals("Raft-Hedge", StringComparison.OrdinalIgnoreCase)),
+                IsRetryUnsafe = unknown.Problem?.Field is "Idempotency-Repeat",
             },
             LockHeldException held => new(
                 ExitCodes.NotAcquired,
