@@ -95,6 +95,11 @@ internal sealed class PatchPath
             case MemberExpression { Member.Name: "Value", Expression: { } owner }
                 when Nullable.GetUnderlyingType(owner.Type) is not null:
                 Follow(owner);
+                if (_converter is not null)
+                {
+                    throw Invalid("the property has its own converter, so name it without Value");
+                }
+
                 break;
             case MemberExpression member:
                 Follow(member.Expression);
@@ -115,6 +120,12 @@ internal sealed class PatchPath
 
     private void EnterProperty(string name)
     {
+        // The node creates a missing object without a discriminator. It never creates a row or a list element.
+        if (_declared.IsAbstract && Segments is [.., { } last] && last.GetValueKind() is JsonValueKind.String)
+        {
+            throw Invalid($"{_declared.Name} is abstract and the stored value may be null, so set the whole value");
+        }
+
         var property =
             _shape.Type?.Properties.FirstOrDefault(one =>
                 one is { Get: not null, IsExtensionData: false, AttributeProvider: System.Reflection.MemberInfo member }

@@ -66,7 +66,11 @@ internal sealed partial class EntryApplication
                 && written.Any(keys =>
                     _shared.Find(keys.Table) is { } table
                     && table.Sites.Contains(site)
-                    && !_shared.Failovers.WasAlwaysHome(_shared.LocalSiteName, table, keys)
+                    && !_shared.Failovers.WasAlwaysHome(
+                        _shared.LocalSiteName,
+                        table,
+                        keys.End is null ? keys.Start.ToArray() : null
+                    )
                 )
             )
             {

@@ -139,9 +139,13 @@ public static class PathPatch
             .ToLookup(Fold);
         return names.Count == 0 ? [] : fields.Where(stored => names[Fold(stored)].Any(name => name != stored));
 
-        // Only ASCII, because replicas must agree whichever Unicode version their runtime has.
+        // Only Latin, Greek and Cyrillic, because replicas must agree under every version of Unicode.
         static string Fold(string name) =>
-            string.Concat(name.Select(static one => char.IsAsciiLetter(one) ? char.ToUpperInvariant(one) : one));
+            string.Concat(
+                name.Select(static one =>
+                    one is < '\u0180' or (>= '\u0386' and < '\u0500') ? char.ToUpperInvariant(one) : one
+                )
+            );
     }
 
     /// <summary>A step that ends at this value overrides all earlier steps at or below it.</summary>

@@ -45,13 +45,13 @@ public sealed class FailoverWindow
     public bool Covers(SiteAttempt attempt, long appliedAt) =>
         Any && (appliedAt <= _until || attempt.FirstTriedAt != 0);
 
-    /// <summary>Whether this site has always been the home of some rows. A range counts as the whole table.</summary>
-    internal bool WasAlwaysHome(string? self, SharedTable table, TouchedKeys keys)
+    /// <summary>Whether this site has always been the home of a row, or without a key, of the whole table.</summary>
+    internal bool WasAlwaysHome(string? self, SharedTable table, byte[]? key)
     {
         var hasTaken = _row.Taken.Any(home => home.Base == table.BaseOrigin);
         return table.Homes is { } homes
             && homes
-                .Of(keys.End is null ? keys.Start.ToArray() : [], isPrefix: keys.End is not null)
+                .Of(key ?? [], isPrefix: key is null)
                 .All(home =>
                     home.Site == self
                     && !homes.HasMoved(home.Prefix)

@@ -116,6 +116,18 @@ public sealed class NamedPatchTests : AccountTests
     }
 
     [Fact]
+    public void Path_into_an_abstract_value_that_may_be_missing_is_rejected()
+    {
+        var rows = Client.Table("t", TypeOf<Dictionary<string, Shape>>(JsonSerializerOptions.Web));
+
+        var rejected = Assert.Throws<ArgumentException>(() =>
+            rows.PatchOperation("1", p => p.Set(x => x["a"].Sides, 1))
+        );
+
+        Assert.Contains("is abstract", rejected.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Literal_sets_a_short_if_it_fits()
     {
         await StoreAsync("{}");
@@ -204,4 +216,6 @@ public sealed class NamedPatchTests : AccountTests
             (await orders.GetAsync("1", null, Cancellation)).Row?.Value
         );
     }
+
+    private abstract record Shape(int Sides);
 }
