@@ -19,14 +19,23 @@ public sealed class PatchBuilder<T>
 
     internal PatchBuilder(JsonTypeInfo<T> type) => _type = TypedJson.Explicit(type);
 
-    /// <summary>Replaces the whole value at a path. It creates parent objects, but no list elements.</summary>
+    /// <summary>
+    /// Replaces the whole value at a path. It creates parent objects, unless one is abstract or has required
+    /// properties. It creates no list elements.
+    /// </summary>
     /// <param name="path">The path, such as <c>x => x.Price</c>.</param>
     /// <param name="value">The new value. Nulls and defaults are stored, even if the serializer omits them.</param>
     /// <exception cref="ArgumentException">The path is not part of the row's JSON, or has another type.</exception>
     public PatchBuilder<T> Set<TValue>(Expression<Func<T, TValue>> path, TValue value)
     {
         var target = new PatchPath(path, _type);
-        return Add(target, new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value)) });
+        JsonObject step = new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value)) };
+        if (target.RequiresParent)
+        {
+            step["requireParent"] = true;
+        }
+
+        return Add(target, step);
     }
 
     /// <summary>

@@ -34,6 +34,9 @@ internal sealed class PatchPath
     /// <summary>The positions of the segments that the type would also read in another letter case.</summary>
     internal JsonArray CheckCase { get; } = [];
 
+    /// <summary>Whether a parent that the node created would lack a discriminator or a required property.</summary>
+    internal bool RequiresParent { get; private set; }
+
     /// <summary>Serializes a value as it would be at this place in a whole row.</summary>
     internal byte[] Serialize<TValue>(TValue value)
     {
@@ -120,12 +123,9 @@ internal sealed class PatchPath
 
     private void EnterProperty(string name)
     {
-        // The node creates a missing object without a discriminator. It never creates a row or a list element.
-        if (_declared.IsAbstract && Segments is [.., { } last] && last.GetValueKind() is JsonValueKind.String)
-        {
-            throw Invalid($"{_declared.Name} is abstract and the stored value may be null, so set the whole value");
-        }
-
+        RequiresParent |=
+            Segments.Count > 0
+            && (_declared.IsAbstract || _shape.Type?.Properties.Any(static one => one.IsRequired) == true);
         var property =
             _shape.Type?.Properties.FirstOrDefault(one =>
                 one is { Get: not null, IsExtensionData: false, AttributeProvider: System.Reflection.MemberInfo member }

@@ -17,7 +17,8 @@ public static class PathPatch
     /// <summary>Why a patch can't be applied to a row.</summary>
     public const string Mismatch =
         "a path of the patch does not match the row: a name needs an object, and an index an existing array element"
-        + "; a name in checkCase must not be stored in another letter case";
+        + "; a name in checkCase must not be stored in another letter case"
+        + "; with requireParent, no parent may be missing or null";
 
     /// <summary>Returns the patched row; null if the patch is malformed, or a path does not match the row.</summary>
     /// <param name="missing">As for <see cref="MergePatch.Apply"/>.</param>
@@ -89,6 +90,7 @@ public static class PathPatch
             steps.Add(
                 new Step([.. segments], step.TryGetProperty("value", out var value) ? value : default)
                 {
+                    RequiresParent = step.TryGetProperty("requireParent", out _),
                     CheckCase = checksCase ? [.. positions.EnumerateArray().Select(static one => one.GetInt32())] : [],
                 }
             );
@@ -184,6 +186,8 @@ public static class PathPatch
                 group.Key.Name is null
                 && (group.Key.Index < edit.Value.GetArrayLength() || group.All(static step => step.Removes))
             ) && WriteArray(json, edit.Value, steps, depth + 1),
+            JsonValueKind.Null or JsonValueKind.Undefined when edit.Below.Exists(static step => step.RequiresParent) =>
+                false,
             JsonValueKind.Object or JsonValueKind.Null or JsonValueKind.Undefined => steps.All(static group =>
                 group.Key.Name is not null
             ) && WriteObject(json, edit.Value, steps, depth + 1),
@@ -264,6 +268,8 @@ public static class PathPatch
     {
         /// <summary>The positions of the names that must not be stored in another letter case.</summary>
         public int[] CheckCase { get; init; } = [];
+
+        public bool RequiresParent { get; init; }
 
         /// <summary>The column, and the field in it if the path names one.</summary>
         public (string Column, string? Entry) Target => (Path[0].Name!, Path.ElementAtOrDefault(1).Name);

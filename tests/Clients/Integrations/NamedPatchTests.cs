@@ -116,15 +116,25 @@ public sealed class NamedPatchTests : AccountTests
     }
 
     [Fact]
-    public void Path_into_an_abstract_value_that_may_be_missing_is_rejected()
+    public async Task Set_creates_no_parent_that_its_type_could_not_read()
     {
-        var rows = Client.Table("t", TypeOf<Dictionary<string, Shape>>(JsonSerializerOptions.Web));
+        await StoreAsync("{'shapes':[null],'work':{'city':'Oslo'}}");
+        var rows = Client.Table("t", TypeOf<Drawing>(JsonSerializerOptions.Web));
+        Action<PatchBuilder<Drawing>>[] patches =
+        [
+            p => p.Set(x => x.Shapes[0].Sides, 1),
+            p => p.Set(x => x.Home.Floor, 1),
+        ];
+        foreach (var patch in patches)
+        {
+            var failed = await Assert.ThrowsAsync<RaftClusterException>(() =>
+                rows.PatchAsync("1", patch, null, Cancellation)
+            );
+            Assert.Equal("conflict", failed.Code);
+        }
 
-        var rejected = Assert.Throws<ArgumentException>(() =>
-            rows.PatchOperation("1", p => p.Set(x => x["a"].Sides, 1))
-        );
-
-        Assert.Contains("is abstract", rejected.Message, StringComparison.Ordinal);
+        await rows.PatchAsync("1", p => p.Set(x => x.Work.Floor, 1), null, Cancellation);
+        Assert.Equal("{'shapes':[null],'work':{'city':'Oslo','floor':1}}", await StoredAsync());
     }
 
     [Fact]
@@ -218,4 +228,11 @@ public sealed class NamedPatchTests : AccountTests
     }
 
     private abstract record Shape(int Sides);
+
+    private sealed record Drawing(Shape[] Shapes, Office Home, Office Work);
+
+    private sealed record Office(int Floor)
+    {
+        public required string City { get; init; }
+    }
 }

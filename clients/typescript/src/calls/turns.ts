@@ -7,7 +7,7 @@ const MAXIMUM_DELAY = 2000
 /** The same for all calls under one signal together, because it may hide a short timeout. */
 const MAXIMUM_DELAY_WITH_SIGNAL = 250
 
-/** What each of them may still wait afterwards, which is enough for a callback that caches in memory. */
+/** What each of them may still wait afterwards, which is enough for a callback that returns at once. */
 const MINIMUM_DELAY = 2
 
 /** A signal that has been used for so many milliseconds, as for a shutdown, hides no short timeout. */

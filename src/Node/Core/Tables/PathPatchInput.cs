@@ -105,6 +105,7 @@ internal static class PathPatchInput
         var path = reader.Required("path");
         var value = op == "set" ? reader.Required("value") : _null;
         var checkCase = reader.Optional("checkCase");
+        var requiresParent = reader.Flag("requireParent");
         reader.End();
         if ((reader.Fault ?? Check(definition, path, value)) is { } error)
         {
@@ -127,6 +128,11 @@ internal static class PathPatchInput
             }
 
             json.WriteEndArray();
+        }
+
+        if (requiresParent)
+        {
+            json.WriteBoolean("requireParent", true);
         }
 
         json.WritePropertyName("path");

@@ -84,6 +84,7 @@ internal static class RowSpec
                     ArrayOf(Number),
                     "Positions in path whose names must not exist in another letter case."
                 ),
+                Optional("requireParent", Bool, "Whether set fails instead of creating a missing or null parent."),
                 Optional("column", Text, "For add, a sum column; for addElement and removeElement, a set column."),
                 Optional("by", Number, "The amount of add; 1 when absent."),
                 Optional("value", Any, "The value to set, the element, or the object that patch merges into the row.")
