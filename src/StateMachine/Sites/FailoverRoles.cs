@@ -33,6 +33,12 @@ internal sealed class FailoverRoles
     public FailoverRoles(FailoverRow row, string? self)
     {
         _row = row;
+        ForcedOut =
+        [
+            .. row
+                .All.Where(one => one.To == self && one.IsForced && one.Phase is >= Stopping and <= Standby)
+                .Select(static one => one.Site),
+        ];
         foreach (var (site, to, _, phase, _) in row.All)
         {
             if (phase != Ended && (site == self || to == self))
@@ -44,6 +50,9 @@ internal sealed class FailoverRoles
 
     /// <summary>The sites with which a failover has begun and not ended, in the order of their names.</summary>
     public IEnumerable<string> Partners => _running.Keys;
+
+    /// <summary>The partners that this site has taken over by force, until their failback begins.</summary>
+    public IReadOnlyList<string> ForcedOut { get; }
 
     /// <summary>
     /// The site that has taken over, as long as it will fetch this site's changes before it hands back.

@@ -5,7 +5,11 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>One guard of one lock.</summary>
-public readonly record struct NamedGuard(string Lock, Guard Guard);
+public readonly record struct NamedGuard(string Lock, Guard Guard)
+{
+    /// <summary>Whose guard it is, in <see cref="Handover.Relayed"/>; null elsewhere.</summary>
+    public string? Site { get; init; }
+}
 
 /// <summary>
 /// What a failover between two sites moves besides the rows. Each site has two rows of this form in <c>$sites</c>: its
@@ -37,7 +41,7 @@ public sealed record Handover
     /// <summary>In an offer: its guards of the tables that both sites share.</summary>
     public ImmutableArray<NamedGuard> Guards { get; init; } = [];
 
-    /// <summary>In an offer: the guards of third sites that the receiver has forced out, and may not reach.</summary>
+    /// <summary>In an offer: the guards of third sites, whose rows the sender may relay.</summary>
     public ImmutableArray<NamedGuard> Relayed { get; init; } = [];
 
     /// <summary>Whether it has more guards than it lists.</summary>
@@ -121,24 +125,35 @@ public sealed record Handover
     internal static bool DependsOn(ReadOnlySpan<byte> key) =>
         key.StartsWith(StatePrefix) || key.StartsWith(OfferPrefix) || key.SequenceEqual(SharedRows.FailoversKey);
 
+    internal IEnumerable<NamedGuard> RelayedFrom(string site) =>
+        Relayed.Where(one => one.Site == site).Select(static one => one with { Site = null });
+
     private static ImmutableArray<NamedGuard> ReadGuards(JsonElement list) =>
         [
             .. list.EnumerateArray()
                 .Select(static one => new NamedGuard(
                     one.GetProperty("lock").ToString(),
                     new Guard(one.GetProperty("table").ToString(), one.GetProperty("prefix").ToString())
-                )),
+                )
+                {
+                    Site = one.TryGetProperty("site", out var site) ? site.ToString() : null,
+                }),
         ];
 
     private static void WriteGuards(RowJson json, string member, ImmutableArray<NamedGuard> guards)
     {
         json.Begin('[', member);
-        foreach (var (name, guard) in guards)
+        foreach (var one in guards)
         {
             json.Begin('{');
-            json.Member("lock", name);
-            json.Member("table", guard.Table);
-            json.Member("prefix", guard.Prefix);
+            json.Member("lock", one.Lock);
+            json.Member("table", one.Guard.Table);
+            json.Member("prefix", one.Guard.Prefix);
+            if (one.Site is { } site)
+            {
+                json.Member("site", site);
+            }
+
             json.End('}');
         }
 

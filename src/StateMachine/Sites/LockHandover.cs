@@ -48,6 +48,15 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
             {
                 new LockHandover(store, rows, shared, index, site).Switch(before, after);
             }
+
+            // Forcing a planned failover that is stuck changes no role.
+            foreach (var lost in after.ForcedOut.Except(before.ForcedOut))
+            {
+                var relayed = shared.Sites.SelectMany(site =>
+                    Handover.Of(rows.Find(SystemTables.Sites, Handover.OfferKey(site))).RelayedFrom(lost)
+                );
+                new LockHandover(store, rows, shared, index, lost).AddRelayed(after, relayed);
+            }
         }
     }
 
@@ -96,15 +105,15 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
             Add(shared.Roles, _offer.Guards.Except(before.Guards).Except(_offer.Kept));
         }
 
-        foreach (var lost in shared.Roles.Partners)
+        foreach (var lost in shared.Roles.ForcedOut)
         {
-            if (shared.Roles.With(lost) is FailoverRole.Taking or FailoverRole.Active)
-            {
-                var handover = new LockHandover(store, rows, shared, index, lost);
-                handover.Add(shared.Roles, _offer.Relayed.Except(before.Relayed).Except(handover._offer.Guards));
-            }
+            var relayed = _offer.RelayedFrom(lost).Except(before.RelayedFrom(lost));
+            new LockHandover(store, rows, shared, index, lost).AddRelayed(shared.Roles, relayed);
         }
     }
+
+    private void AddRelayed(FailoverRoles roles, IEnumerable<NamedGuard> guards) =>
+        Add(roles, guards.Except(_offer.Guards));
 
     private void Switch(FailoverRoles before, FailoverRoles after)
     {

@@ -23,6 +23,10 @@ internal sealed class SharedTables
 
     public bool Any => _tables.Count > 0;
 
+    /// <summary>The sites of all shared tables, in the order of their names.</summary>
+    public IEnumerable<string> Sites =>
+        _tables.Values.SelectMany(static table => table.Sites).Distinct().Order(StringComparer.Ordinal);
+
     /// <summary>The name of this cluster's site; null before it has one.</summary>
     public string? LocalSiteName => _name;
 

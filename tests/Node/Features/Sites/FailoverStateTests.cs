@@ -262,6 +262,49 @@ public sealed class FailoverStateTests
     }
 
     [Fact, Long]
+    public async Task Relayed_guards_apply_once_their_site_is_forced_out()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await using var ap = await StartSiteAsync("ap");
+        await using var sa = await StartSiteAsync("sa");
+        await ShareAsync("""{"sites":["eu","us","ap","sa"]}""", eu, us, ap, sa);
+        await SeparateAsync(eu, us);
+        Assert.Equal(201, await PutAsync(sa, "healthy", await LockAsync(sa, "healthy")));
+        await ap.SeesAsync("healthy", "{}");
+        await SeparateAsync(sa, us);
+        Assert.Equal(201, await PutAsync(eu, "pay", await LockAsync(eu, "pay")));
+        await us.SeesAsync("pay", "{}");
+        await SeparateAsync(ap, us);
+        Assert.Empty(await GuardsAsync(us));
+
+        await RunAsync(us, $"{FailOver} --force");
+
+        Assert.Equal(("pay", 412), (await GuardsAsync(us), await PutAsync(us, "pay")));
+    }
+
+    [Fact, Long]
+    public async Task Planned_failover_ignores_relayed_guards()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await using var ap = await StartSiteAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"]}""", eu, us, ap);
+        Assert.Equal(201, await PutAsync(eu, "old", await LockAsync(eu, "old")));
+        await ap.SeesAsync("old", "{}");
+        await SeparateAsync(eu, ap);
+        await eu.WriteAsync("DELETE", "/v1/locks/old?force=true&guard=drop");
+        await eu.SetAsync("e", "{}");
+        await ap.SetAsync("a", "{}");
+        await us.SeesAsync("e", "{}");
+        await us.SeesAsync("a", "{}");
+
+        await RunAsync(us, $"{FailOver} --no-check");
+
+        Assert.Empty(await GuardsAsync(us));
+    }
+
+    [Fact, Long]
     public async Task Check_names_the_guards_that_stay_and_the_longest_offer_moves()
     {
         await using var eu = await StartSiteAsync("eu");

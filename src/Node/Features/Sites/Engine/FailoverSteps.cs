@@ -164,7 +164,7 @@ internal sealed class FailoverSteps(
                 return $"{self} has yet to catch up with {name}";
             }
 
-            // A third site relays the lost one's guards once it knows of the failover.
+            // A third site that can't relay all guards puts the lost one's first once it knows of the failover.
             var relays = name != failover.Site && site.Format >= PageFormats.Sixth && age.Duration() < _maxBacklogAge;
             if (relays && WhyUnheard(name) is { } unheard)
             {

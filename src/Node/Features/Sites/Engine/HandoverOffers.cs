@@ -96,21 +96,30 @@ internal sealed class HandoverOffers(LocalSite local)
         var tables = SitePageBuilder
             .SharedTables(rows, local.Definitions)
             .Where(table => table.Definition.Sites.Contains(site))
-            .Select(static table => table.Name)
-            .ToHashSet(StringComparer.Ordinal);
+            .ToDictionary(static table => table.Name, static table => table.Definition.Sites, StringComparer.Ordinal);
         var guards = rows.Range(SystemTables.Locks, KeyRange.All, revision)
             .SelectMany(static row =>
                 LockRow.Read(row.Value.Span).Guards.Select(one => new NamedGuard(NameOf(row), one))
             )
-            .Where(one => tables.Contains(one.Guard.Table))
+            .Where(one => tables.ContainsKey(one.Guard.Table))
             .Take(Handover.MaxListed + 1)
             .ToList();
         var listed = Handover.Fit(guards);
-        var relayed = KnownFailovers
-            .Read(rows)
-            .All.Where(one => one.To == site && one is { IsForced: true, Phase: <= FailoverPhase.Standby })
-            .SelectMany(one => Handover.Of(rows.Get(SystemTables.Sites, Handover.OfferKey(one.Site), revision)).Guards)
-            .Where(one => tables.Contains(one.Guard.Table));
+
+        // This site may be unreachable by the time of a failover, so it always relays. If not all guards fit, those of
+        // a site that the receiver has taken over go first.
+        var failovers = KnownFailovers.Read(rows);
+        var relayed = tables
+            .Values.SelectMany(static sites => sites)
+            .Except([site])
+            .OrderByDescending(third => failovers.HasTakenOver(site, third))
+            .ThenBy(static third => third, StringComparer.Ordinal)
+            .SelectMany(third =>
+                Handover
+                    .Of(rows.Get(SystemTables.Sites, Handover.OfferKey(third), revision))
+                    .Guards.Select(one => one with { Site = third })
+            )
+            .Where(one => tables.ContainsKey(one.Guard.Table));
         var offer = state with
         {
             Guards = listed,
