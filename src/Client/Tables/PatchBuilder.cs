@@ -44,7 +44,7 @@ public sealed class PatchBuilder<T>
     /// <param name="path">The path, such as <c>x => x.Notes["gift"]</c>.</param>
     /// <exception cref="ArgumentException">The path is not part of the row's JSON.</exception>
     public PatchBuilder<T> Remove<TValue>(Expression<Func<T, TValue>> path) =>
-        Add(new PatchPath(path, _type), new() { ["op"] = "remove" });
+        Add(new PatchPath(path, _type).ForRemoval(), new() { ["op"] = "remove" });
 
     internal byte[] Build(Action<PatchBuilder<T>> changes)
     {

@@ -17,6 +17,7 @@ internal sealed class PatchPath
     private Type _declared;
     private JsonConverter? _converter;
     private JsonNumberHandling? _numbers;
+    private bool _isRequired;
 
     internal PatchPath(LambdaExpression path, JsonTypeInfo row)
     {
@@ -36,6 +37,9 @@ internal sealed class PatchPath
 
     /// <summary>Whether a parent that the node created would lack a discriminator or a required property.</summary>
     internal bool RequiresParent { get; private set; }
+
+    internal PatchPath ForRemoval() =>
+        _isRequired ? throw Invalid("a required property can be set, but not removed") : this;
 
     /// <summary>Serializes a value as it would be at this place in a whole row.</summary>
     internal byte[] Serialize<TValue>(TValue value)
@@ -137,7 +141,7 @@ internal sealed class PatchPath
         }
 
         Segments.Add((JsonNode)property.Name);
-        (_declared, _converter) = (property.PropertyType, property.CustomConverter);
+        (_declared, _converter, _isRequired) = (property.PropertyType, property.CustomConverter, property.IsRequired);
         _numbers = property.NumberHandling ?? _shape.Type!.NumberHandling;
         _shape = _converter is null ? _shape.Of(_declared) : default;
     }
@@ -152,7 +156,7 @@ internal sealed class PatchPath
                 _ => throw Invalid($"'{key}' is not an index of a JSON array or a key of a dictionary"),
             }
         );
-        (_declared, _shape) = (_shape.Type!.ElementType!, _shape.Element);
+        (_declared, _shape, _isRequired) = (_shape.Type!.ElementType!, _shape.Element, false);
     }
 
     private string NameOf(object key)

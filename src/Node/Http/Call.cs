@@ -224,7 +224,11 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         }
 
         _options = options;
-        _query.AcceptsCapitalizedFlags = !_query.IsEmpty && !IsWrite;
+        if (!_query.IsEmpty && !IsWrite)
+        {
+            _query.AcceptCapitalizedFlags();
+        }
+
         // Handlers consume the other parameters one by one, so save them now for the request's hash.
         HashedParameters = options.IdempotencyKey is null ? [] : _query.Remaining();
         return null;

@@ -133,6 +133,7 @@ public sealed class NamedPatchTests : AccountTests
             Assert.Equal("conflict", failed.Code);
         }
 
+        Assert.Throws<ArgumentException>(() => rows.PatchOperation("1", p => p.Remove(x => x.Work.City)));
         await rows.PatchAsync("1", p => p.Set(x => x.Work.Floor, 1), null, Cancellation);
         Assert.Equal("{'shapes':[null],'work':{'city':'Oslo','floor':1}}", await StoredAsync());
     }

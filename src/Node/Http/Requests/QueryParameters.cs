@@ -16,13 +16,13 @@ internal struct QueryParameters
     /// <summary>Parameters that are keys or prefixes, and so may be any bytes.</summary>
     private static readonly FrozenSet<string> _keyParameters = FrozenSet.Create("prefix", "start", "end");
 
-    private List<Parameter>? _parameters;
+    private ParameterList? _parameters;
 
     /// <summary>
-    /// Whether a flag may be <c>True</c> or <c>False</c>, as Python prints it. Writes reject those, so that an upgrade
+    /// Lets a flag be <c>True</c> or <c>False</c>, as Python prints it. Writes reject those, so that an upgrade
     /// never turns a program's failing <c>all=True</c> into a delete.
     /// </summary>
-    public bool AcceptsCapitalizedFlags { get; set; }
+    public readonly void AcceptCapitalizedFlags() => _parameters?.AcceptsCapitalizedFlags = true;
 
     public readonly bool IsEmpty => _parameters is not { Count: > 0 };
 
@@ -146,7 +146,7 @@ internal struct QueryParameters
             return null;
         }
 
-        if (AcceptsCapitalizedFlags && value is "True" or "False")
+        if (_parameters!.AcceptsCapitalizedFlags && value is "True" or "False")
         {
             on = value == "True";
             return null;
@@ -199,6 +199,12 @@ internal struct QueryParameters
     /// <param name="Value">Its value; empty when that is not UTF-8.</param>
     /// <param name="Bytes">The value, when it is not UTF-8.</param>
     private readonly record struct Parameter(string Name, string Value, byte[]? Bytes);
+
+    // The flag is here so that a request without a query does not pay for it.
+    private sealed class ParameterList : List<Parameter>
+    {
+        public bool AcceptsCapitalizedFlags { get; set; }
+    }
 
     /// <summary>Consumes and validates the start, the end or the prefix of a range of keys.</summary>
     /// <param name="key">Its bytes; null when it is missing.</param>
