@@ -630,9 +630,7 @@ public sealed partial class EveryEndpointInputTests
     private static string Member(string id, string url, string peer, string rest = "") =>
         $"{{\"id\":\"{id}\",\"url\":\"{url}\",\"peer\":\"{peer}\"{rest}}}";
 
-    /// <summary>
-    /// A leader with the row a (1), the table t (2) with the row r (3), the lease 4, and the lock l (5).
-    /// </summary>
+    /// <summary>A leader with row a (1), table t (2) with row r (3), lease 4, and lock l (5).</summary>
     private static async Task<TestNode> FilledAsync()
     {
         var node = await TestNode.LeaderAsync();

@@ -42,7 +42,10 @@ public sealed class SlowCallTests
         await node.PutAsync("first", "v");
         await using var stream = await new EtcdClient(node).OpenAsync("Maintenance/Snapshot");
         await stream.SendAsync(new SnapshotRequest());
-        await Eventually.HoldsAsync("the call has begun", () => node.Services.Budgets.Streams.Used > 0);
+
+        // A call that times out during its audit line never starts. This exceeds the flow control window, so it
+        // returns only once the handler is discarding the rest of the input.
+        await stream.SendAsync(new byte[8 << 20]);
 
         TestClock.Current.Advance(TimeSpan.FromSeconds(20));
         await node.GetAsync("/v1/kv/first");
