@@ -15,7 +15,7 @@ internal static class Addresses
     /// </summary>
     private const int MaxNameLength = 230;
 
-    private const string InvalidPeerError = "is no HOST:PORT";
+    private const string InvalidPeerError = "is not in the form HOST:PORT";
     private const string WildcardError = "can't be advertised to other nodes: specify the address of one interface";
 
     /// <summary>
@@ -53,12 +53,12 @@ internal static class Addresses
             || (read.Scheme != Uri.UriSchemeHttp && read.Scheme != Uri.UriSchemeHttps)
         )
         {
-            return "is no http://HOST:PORT";
+            return "is not in the form http://HOST:PORT";
         }
 
         if (read.AbsolutePath != "/" || read.Query.Length > 0 || read.Fragment.Length > 0 || read.UserInfo.Length > 0)
         {
-            return "has more than http://HOST:PORT";
+            return "must contain nothing but http://HOST:PORT";
         }
 
         if (read.Port == 0)
@@ -115,7 +115,10 @@ internal static class Addresses
         new(
             listen
                 ?? AddressOf(advertisedHost)
-                ?? throw new ArgumentException("a name, and no address to listen on", nameof(advertisedHost)),
+                ?? throw new ArgumentException(
+                    "a DNS name was given without an IP address to listen on",
+                    nameof(advertisedHost)
+                ),
             port
         );
 
@@ -125,7 +128,7 @@ internal static class Addresses
     /// </summary>
     public static string? CheckListen(Uri http, PeerAddress peer, IPAddress? listen) =>
         listen is null && Array.Find([http.Host, peer.Host], host => AddressOf(host) is null) is { } name
-            ? $"{name} is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)"
+            ? $"{name} is a DNS name: use --listen to specify the local IP address to listen on (0.0.0.0 for all)"
             : null;
 
     /// <summary>A base URL without a slash at the end.</summary>

@@ -156,7 +156,7 @@ public sealed record ConsensusStatus(
     /// empty folder. Null if neither applies.
     /// </summary>
     public string? Rebuilding =>
-        RebuildReason ?? (IsNew && HasBegun && Role != Role.Learner ? "its folder was empty" : null);
+        RebuildReason ?? (IsNew && HasBegun && Role != Role.Learner ? "its data directory was empty" : null);
 
     /// <summary>
     /// Why this follower can't connect to the leader, although it receives its messages; null when it can.

@@ -7,8 +7,8 @@ internal static class ExclusionMessages
 {
     /// <summary>The message for a node that can't apply what the cluster's log may hold.</summary>
     public static string TooNew(string node, int cluster, int local) =>
-        $"the state version of the cluster is {cluster}, and this version of {node} applies entries up to {local}: "
-        + "start the version that it ran before, or a newer one (docs/operate/upgrade.md)";
+        $"the state version of the cluster is {cluster}, but the version that {node} runs supports only state "
+        + $"versions up to {local}: start the version that it ran before, or a newer one (docs/operate/upgrade.md)";
 
     /// <summary>The message for a second process with a member's name.</summary>
     public static string Duplicate(Member member) =>
@@ -35,5 +35,5 @@ internal static class ExclusionMessages
 
     /// <summary>The message for a node that a committed configuration has removed.</summary>
     public static string RemovalOf(string node, ConfigurationAt committed) =>
-        $"{node} was removed from the cluster: by entry {committed.Index} the members are {committed.Configuration}";
+        $"{node} was removed from the cluster: as of entry {committed.Index} the members are {committed.Configuration}";
 }

@@ -72,9 +72,9 @@ public static partial class FailStop
         {
             // A node never skips an entry by itself: the failure may be its own, and the replicas would then differ.
             lines +=
-                $"raftcluster-node: entry {entry}, the entry after {entry - 1}, can't be applied. If every node ends "
-                + $"there, stop them all, and run 'raftctl recover --skip-entry {entry} --data FOLDERS': "
-                + "see docs/operate/damage.md\n";
+                $"raftcluster-node: entry {entry}, the entry after {entry - 1}, can't be applied. If every node "
+                + $"crashes at this entry, stop them all, and run 'raftctl recover --skip-entry {entry} --data "
+                + "FOLDERS': see docs/operate/damage.md\n";
         }
 
         StandardError.Write(lines, isLast: true);

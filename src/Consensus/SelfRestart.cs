@@ -65,7 +65,7 @@ internal static partial class SelfRestart
         const string commandLine = "/proc/self/cmdline";
         if (File.Exists(commandLine) && Environment.ProcessPath is { } program)
         {
-            Say("starts again, because of --restart-after-damage");
+            Say("restarting after data corruption, because --restart-after-damage is set");
             _ = SetVariable(CountVariable, count.ToString(CultureInfo.InvariantCulture), overwrites: 1);
             _ = Execute(program, [.. File.ReadAllText(commandLine).Split('\0')[..^1], null]);
             Say($"{program}: {Marshal.GetLastPInvokeErrorMessage()}");

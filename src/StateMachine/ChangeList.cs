@@ -131,7 +131,7 @@ internal sealed class ChangeList
     /// <summary>Ends the transaction.</summary>
     public Hash128 Complete()
     {
-        Invariant.Holds(_count > 0 || _record[0] == FormatWithRangeRemovals, "a revision changes something");
+        Invariant.Holds(_count > 0 || _record[0] == FormatWithRangeRemovals, "a revision must contain a change");
         BinaryPrimitives.WriteUInt32LittleEndian(_record.AsSpan(HeaderLength - 4), _count);
         Span<byte> hash = stackalloc byte[Hash128.Length];
         _hash.GetCurrentHash(hash);

@@ -17,7 +17,7 @@ internal ref struct ChangeReader
         var format = _reader.U8("format");
         _reader.Require(
             format is ChangeList.Format or ChangeList.FormatWithRangeRemovals,
-            "format is unknown: a newer version wrote it, or it is damaged"
+            "format is unknown: a newer version wrote it, or it is corrupt"
         );
         HasClearing = format == ChangeList.FormatWithRangeRemovals;
         Term = _reader.I64("term");

@@ -23,10 +23,10 @@ public static class Expect
 
     /// <summary>The exception for a case that a switch lacks. It omits the content, which may be a user's.</summary>
     public static ExpectationException Unhandled(object? value) =>
-        new($"there is a case for {value?.GetType().Name ?? "null"}{(value is Enum ? $".{value}" : "")}");
+        new($"unhandled case {value?.GetType().Name ?? "null"}{(value is Enum ? $".{value}" : "")}");
 
     [DoesNotReturn, StackTraceHidden]
     private static void Fail(string because) => throw new ExpectationException(because);
 }
 
-public sealed class ExpectationException(string because) : Exception($"check failed: {because}");
+public sealed class ExpectationException(string because) : Exception($"internal check failed: {because}");

@@ -5,12 +5,12 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class Fields
 {
-    private const string NameLimit = "a lock's name is within its limits";
+    private const string NameLimit = "a lock's name must be within its limits";
 
     public static void WriteTable(this ByteWriter writer, string table)
     {
-        Expect.That(table.Length >= 1, "a table has a name");
-        writer.TinyText(table, FieldLimits.MaximumTableLength, "a table's name is within its limits");
+        Expect.That(table.Length >= 1, "a table name must not be empty");
+        writer.TinyText(table, FieldLimits.MaximumTableLength, "a table's name must be within its limits");
     }
 
     public static string ReadTable(this scoped ref SpanReader reader) => Names.Of(reader.ReadTableBytes());
@@ -18,27 +18,27 @@ internal static class Fields
     public static ReadOnlySpan<byte> ReadTableBytes(this scoped ref SpanReader reader)
     {
         var table = reader.Utf8Slice(reader.U8("table length"), "table");
-        reader.Require(table.Length is >= 1 and <= FieldLimits.MaximumTableLength, "table is beyond its limits");
+        reader.Require(table.Length is >= 1 and <= FieldLimits.MaximumTableLength, "table name length is out of range");
         return table;
     }
 
     /// <summary>Writes a row's key, or with a <paramref name="minLength"/> of 0 the bound of a range.</summary>
     public static void WriteKey(this ByteWriter writer, ReadOnlySpan<byte> key, int minLength = 1)
     {
-        Expect.That(key.Length >= minLength, "a key is within its limits");
-        Expect.That(key.Length <= MaxLengthFor(minLength), "a key is within its limits");
+        Expect.That(key.Length >= minLength, "a key must be within its limits");
+        Expect.That(key.Length <= MaxLengthFor(minLength), "a key must be within its limits");
         writer.Key(key);
     }
 
     public static byte[] ReadKey(this scoped ref SpanReader reader, int minLength = 1)
     {
         var key = reader.Key("key");
-        reader.Require(key.Length >= minLength && key.Length <= MaxLengthFor(minLength), "key is beyond its limits");
+        reader.Require(key.Length >= minLength && key.Length <= MaxLengthFor(minLength), "key length is out of range");
         return key.ToArray();
     }
 
     public static void WriteColumn(this ByteWriter writer, string column) =>
-        writer.Text(column, FieldLimits.MaximumColumnLength, "a column's name is within its limit");
+        writer.Text(column, FieldLimits.MaximumColumnLength, "a column's name must be within its limit");
 
     public static string ReadColumn(this scoped ref SpanReader reader) =>
         reader.Text(FieldLimits.MaximumColumnLength, "column");
@@ -74,14 +74,14 @@ internal static class Fields
 
     public static void WriteTtl(this ByteWriter writer, long ttlMs)
     {
-        Expect.That(ttlMs >= 1, "a lease lasts");
+        Expect.That(ttlMs >= 1, "a lease's TTL must be positive");
         writer.I64(ttlMs);
     }
 
     public static long ReadTtl(this scoped ref SpanReader reader)
     {
         var ttl = reader.I64("lease time");
-        reader.Require(ttl >= 1, "lease time is below 1");
+        reader.Require(ttl >= 1, "lease TTL is below 1");
         return ttl;
     }
 
@@ -99,7 +99,7 @@ internal static class Fields
     }
 
     public static void WriteOwner(this ByteWriter writer, string owner) =>
-        writer.Text(owner, FieldLimits.MaximumOwnerLength, "an owner is within its limit");
+        writer.Text(owner, FieldLimits.MaximumOwnerLength, "an owner must be within its limit");
 
     public static string ReadOwner(this scoped ref SpanReader reader) =>
         reader.Text(FieldLimits.MaximumOwnerLength, "owner");
@@ -107,7 +107,11 @@ internal static class Fields
     public static void WriteRow(this ByteWriter writer, Row row)
     {
         writer.WriteKey(row.Key.Span);
-        writer.TinyText(row.ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
+        writer.TinyText(
+            row.ContentType,
+            FieldLimits.MaximumContentTypeLength,
+            "a content type must be within its limit"
+        );
         writer.WriteNumbers(row.Revision, row.Created, row.Version, row.Lease);
         writer.LongBytes(row.Value.Span);
     }

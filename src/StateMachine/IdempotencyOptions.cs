@@ -28,7 +28,7 @@ public sealed record ClientRequest(string Key, Hash128 Hash)
 
     internal void Write(ByteWriter writer)
     {
-        writer.Text(Key, MaximumKeyLength, "a caller's key is within its limits");
+        writer.Text(Key, MaximumKeyLength, "a caller's key must be within its limits");
         writer.Hash(Hash);
     }
 

@@ -24,4 +24,4 @@ public static class Invariant
     private static void Fail(string because) => throw new InvariantException(because);
 }
 
-public sealed class InvariantException(string because) : Exception($"invariant broken: {because}");
+public sealed class InvariantException(string because) : Exception($"internal invariant violated: {because}");

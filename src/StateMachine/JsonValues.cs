@@ -100,7 +100,7 @@ public static class JsonValues
     {
         Expect.That(
             DecimalText.TryParse(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json), out var number),
-            "a number in JSON is one"
+            "a JSON number must be a valid decimal"
         );
         return number;
     }

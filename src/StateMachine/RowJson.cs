@@ -61,7 +61,7 @@ internal sealed class RowJson
         Name(name);
         Expect.That(
             Utf8Formatter.TryFormat(value, _bytes.GetSpan(20), out var length),
-            "20 characters hold any number"
+            "a number must fit into 20 characters"
         );
         _bytes.Advance(length);
     }

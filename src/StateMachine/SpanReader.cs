@@ -55,7 +55,7 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     {
         if (length > (uint)Remaining)
         {
-            Fail(field + " is cut short");
+            Fail(field + " is truncated");
         }
 
         var slice = _source.Slice(_offset, (int)length);
@@ -74,7 +74,7 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     /// <summary>Returns a reader of the same bytes, positioned at an offset.</summary>
     public readonly SpanReader At(int offset)
     {
-        Require(offset >= 0 && offset <= _source.Length, "an offset is outside");
+        Require(offset >= 0 && offset <= _source.Length, "an offset is out of bounds");
         return this with { _offset = offset };
     }
 
@@ -120,7 +120,7 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public int Count(int minItemBytes)
     {
         var count = U32();
-        Require(count <= Remaining / minItemBytes, "its items are cut short");
+        Require(count <= Remaining / minItemBytes, "its items are truncated");
         return (int)count;
     }
 
@@ -136,7 +136,7 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     public ReadOnlySpan<byte> Utf8Slice(uint length, string field)
     {
         var slice = Slice(length, field);
-        Require(Utf8.IsValid(slice), field, "is no UTF-8");
+        Require(Utf8.IsValid(slice), field, "is not valid UTF-8");
         return slice;
     }
 

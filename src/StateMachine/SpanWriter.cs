@@ -72,5 +72,6 @@ public ref struct SpanWriter(Span<byte> target)
         return taken;
     }
 
-    public readonly void AssertFull() => Expect.That(_rest.IsEmpty, "what is written is as long as was measured");
+    public readonly void AssertFull() =>
+        Expect.That(_rest.IsEmpty, "the encoded length must equal the computed length");
 }

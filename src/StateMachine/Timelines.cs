@@ -94,7 +94,7 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
             return Listed;
         }
 
-        Invariant.Holds(Last.First <= Revision, "timelines follow each other, and each has a revision");
+        Invariant.Holds(Last.First <= Revision, "timelines must be in order, and each must have a revision");
         var kept = Listed.Length == MaxCount ? Listed.RemoveAt(0) : Listed;
         return kept.Add(new Timeline(Math.Max(1, entry.High ^ entry.Low), term, Revision + 1));
     }

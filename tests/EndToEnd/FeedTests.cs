@@ -87,7 +87,7 @@ public sealed class FeedTests : ClusterTests
             "a node was sent the rows",
             () =>
                 Cluster.Nodes.Any(node =>
-                    node.Log.Tail(int.MaxValue).Contains("by a snapshot", StringComparison.Ordinal)
+                    node.Log.Tail(int.MaxValue).Contains("installed a snapshot", StringComparison.Ordinal)
                 )
         );
         var whole = await HistoryAsync(Cluster.Nodes[0], revision);

@@ -132,7 +132,7 @@ public sealed class MembershipTests : ClusterTests
             gone.Start();
             Assert.Equal(ExitCode.Removed, await gone.EndAsync());
             Assert.Contains(
-                $"{gone.Id} was removed from the cluster: by entry",
+                $"{gone.Id} was removed from the cluster: as of entry",
                 gone.Log.Errors[^1],
                 StringComparison.Ordinal
             );
@@ -190,7 +190,7 @@ public sealed class MembershipTests : ClusterTests
         gone.Start();
         Assert.Equal(ExitCode.Removed, await gone.EndAsync());
         Assert.Contains(
-            $"{gone.Id} was removed from the cluster: by entry",
+            $"{gone.Id} was removed from the cluster: as of entry",
             gone.Log.Errors[^1],
             StringComparison.Ordinal
         );
@@ -285,7 +285,7 @@ public sealed class MembershipTests : ClusterTests
         await SendRemovalAsync(gone, through);
         Assert.Equal(ExitCode.Removed, await gone.EndAsync());
         Assert.Contains(
-            $"{gone.Id} was removed from the cluster: by entry",
+            $"{gone.Id} was removed from the cluster: as of entry",
             gone.Log.Errors[^1],
             StringComparison.Ordinal
         );

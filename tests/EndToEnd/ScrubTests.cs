@@ -25,7 +25,7 @@ public sealed class ScrubTests : ClusterTests
 
         var file = BitRot.FlipRows(Path.Combine(hurt.Settings.Data, "store"), 0.5);
 
-        await hurt.SaysAsync("scrubbing has found damage");
+        await hurt.SaysAsync("(scrub) found corruption");
         var metrics = await hurt.Client.SendAsync(HttpMethod.Get, "/metrics", body: null);
         Assert.Contains("raftcluster_scrub_damaged 1", metrics.Text, StringComparison.Ordinal);
         var doctor = await RaftctlRun.OfAsync([leader, hurt], "doctor", "--json");

@@ -52,7 +52,7 @@ public sealed class StateVersionTests : ClusterTests
     {
         var answer = await Cluster.Nodes[0].Client.SendAsync(HttpMethod.Post, "/v1/cluster/upgrade", body: null);
         return answer.Text.Contains(
-            "n1 applies up to 2, n2 applies up to 2, n3 applies up to 2",
+            "n1 supports up to 2, n2 supports up to 2, n3 supports up to 2",
             StringComparison.Ordinal
         );
     }

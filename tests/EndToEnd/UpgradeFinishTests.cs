@@ -36,7 +36,7 @@ public sealed class UpgradeFinishTests
         _ = await node.Client.PutAsync("a", "1");
         Assert.Contains("3 of 9: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
         var refusal = await RunAsync(node, ExitCodes.Rejected, "upgrade", "finish");
-        Assert.Contains("n1 applies up to 3", refusal, StringComparison.Ordinal);
+        Assert.Contains("n1 supports up to 3", refusal, StringComparison.Ordinal);
 
         await node.StopAsync();
         node.StartWith();

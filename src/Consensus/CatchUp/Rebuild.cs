@@ -246,17 +246,22 @@ internal sealed partial class Rebuild(
         [LoggerMessage(
             1241,
             LogLevel.Warning,
-            "is being rebuilt from the other nodes, and neither leads nor serves a read until then: {Reason}"
+            "this node is being rebuilt from the other nodes, and can't become leader or serve reads until that is "
+                + "complete: {Reason}"
         )]
         public static partial void Begun(ILogger logger, string reason);
 
-        [LoggerMessage(1242, LogLevel.Information, "is rebuilt, up to entry {Index}, and counts again")]
+        [LoggerMessage(
+            1242,
+            LogLevel.Information,
+            "this node is rebuilt, up to entry {Index}, and is a full member again"
+        )]
         public static partial void Ended(ILogger logger, long index);
 
         [LoggerMessage(
             1243,
             LogLevel.Information,
-            "is new, has caught up with the others to entry {Index}, and counts from now on"
+            "this node is new, has caught up with the others to entry {Index}, and is now a full member"
         )]
         public static partial void Grown(ILogger logger, long index);
     }

@@ -114,7 +114,8 @@ internal sealed partial class Retention(
         [LoggerMessage(
             1232,
             LogLevel.Warning,
-            "{Peer} is too slow for the writes, so {Bytes} bytes are no longer held for it; it needs a new snapshot"
+            "{Peer} is too slow for the write rate, so {Bytes} bytes are no longer retained for it to catch up; it "
+                + "needs a new snapshot"
         )]
         public static partial void TooSlow(ILogger logger, string peer, long bytes);
     }

@@ -70,8 +70,8 @@ internal sealed partial class RollbackDetector(
             if (_loss is null || _loss.Index < seen.Index)
             {
                 var why =
-                    $"its folder is an old copy: {witness} saw it in term {seen.Term} with entry {seen.Index}, "
-                    + $"and it is in term {votes.Term} with entry {log.LastIndex}";
+                    $"its data directory is an old copy: {witness} saw it in term {seen.Term} with entry "
+                    + $"{seen.Index}, but it is now in term {votes.Term} with entry {log.LastIndex}";
                 _loss = new Loss(seen.Index, why);
                 Log.SetBack(logger, why);
             }
@@ -90,7 +90,11 @@ internal sealed partial class RollbackDetector(
 
     private static partial class Log
     {
-        [LoggerMessage(1244, LogLevel.Warning, "was rolled back, and serves no read until it has caught up: {Reason}")]
+        [LoggerMessage(
+            1244,
+            LogLevel.Warning,
+            "this node's data was rolled back, so it serves no reads until it has caught up: {Reason}"
+        )]
         public static partial void SetBack(ILogger logger, string reason);
     }
 }

@@ -97,7 +97,7 @@ internal sealed partial class SnapshotInstall(
                 DiskException => LogFaults.CodeOf(failed),
                 _ => ExitCode.Internal,
             };
-            stop(code, $"installing a snapshot: {failed.Message}");
+            stop(code, $"installing a snapshot failed: {failed.Message}");
             throw;
         }
     }
@@ -126,9 +126,8 @@ internal sealed partial class SnapshotInstall(
             var found = RowStore.Verify(incoming.Folder);
             return found == incoming.Manifest.Position
                 ? null
-                : $"its rows stand at entry {found.Index} with state hash {found.StateHash}, "
-                    + $"and it was announced at entry "
-                    + $"{incoming.Manifest.Position.Index} with {incoming.Manifest.Position.StateHash}";
+                : $"its data is at entry {found.Index} with state hash {found.StateHash}, but its manifest specifies "
+                    + $"entry {incoming.Manifest.Position.Index} with {incoming.Manifest.Position.StateHash}";
         }
         catch (StorageException invalid) when (invalid.Fault is StorageFault.Corrupt or StorageFault.NewerFormat)
         {
@@ -138,13 +137,18 @@ internal sealed partial class SnapshotInstall(
 
     private static partial class Log
     {
-        [LoggerMessage(1221, LogLevel.Information, "stands at entry {Index}, revision {Revision}, by a snapshot")]
+        [LoggerMessage(
+            1221,
+            LogLevel.Information,
+            "installed a snapshot; this node is now at entry {Index}, revision {Revision}"
+        )]
         public static partial void Installed(ILogger logger, long index, long revision);
 
         [LoggerMessage(
             1222,
             LogLevel.Warning,
-            "the rows before the snapshot in {Folder} stay until the next start: {Why}"
+            "could not remove the old data in {Folder} after installing a snapshot; it stays until the next start: "
+                + "{Why}"
         )]
         public static partial void OldRowsLeft(ILogger logger, string folder, string why);
     }

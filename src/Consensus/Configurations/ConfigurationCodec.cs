@@ -94,7 +94,8 @@ internal static class ConfigurationCodec
         if (reader.U8() is var format && format is < FormatWithoutStateVersion or > Format)
         {
             throw new InvalidDataException(
-                $"a configuration of format {format}; this version reads {FormatWithoutStateVersion} to {Format}"
+                $"the membership configuration has unsupported format {format}; this version reads "
+                    + $"{FormatWithoutStateVersion} to {Format}"
             );
         }
 
@@ -120,7 +121,7 @@ internal static class ConfigurationCodec
         )
         {
             throw new InvalidDataException(
-                $"a configuration of {members.Count} members with {reader.Remaining} bytes behind it"
+                $"invalid membership configuration: {members.Count} members and {reader.Remaining} trailing bytes"
             );
         }
 
@@ -164,7 +165,8 @@ internal static class ConfigurationCodec
         )
         {
             throw new InvalidDataException(
-                $"a configuration with a member '{id}' at '{url}' and '{peer}', role {role}, promotion {promotion}"
+                $"invalid membership configuration: member '{id}' at '{url}' and '{peer}', role {role}, promotion "
+                    + $"{promotion}"
             );
         }
 
@@ -183,7 +185,8 @@ internal static class ConfigurationCodec
         if (replica > 1 || (replica == 1 && member.IsVoter) || (zone != "" && !NodeName.IsValid(zone)))
         {
             throw new InvalidDataException(
-                $"a configuration with a member '{member.Id}', role {member.Role}, replica {replica}, zone '{zone}'"
+                $"invalid membership configuration: member '{member.Id}', role {member.Role}, replica {replica}, zone "
+                    + $"'{zone}'"
             );
         }
 
@@ -199,6 +202,8 @@ internal static class ConfigurationCodec
         {
             NoPriority => null,
             <= ConfiguredMember.MaxPriority and var priority => priority,
-            var invalid => throw new InvalidDataException($"a configuration with a member of priority {invalid}"),
+            var invalid => throw new InvalidDataException(
+                $"invalid membership configuration: a member has priority {invalid}"
+            ),
         };
 }

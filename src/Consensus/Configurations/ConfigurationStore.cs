@@ -80,7 +80,12 @@ internal sealed class ConfigurationStore
 
         var known =
             Decode(bytes)
-            ?? throw new LogDamageException(path, offset: 0, index: null, "it does not say who the members are");
+            ?? throw new LogDamageException(
+                path,
+                offset: 0,
+                index: null,
+                "it does not contain a valid list of members"
+            );
         return new ConfigurationStore(disk, path, known, stop) { _stored = bytes };
     }
 
@@ -115,7 +120,7 @@ internal sealed class ConfigurationStore
                 _path,
                 offset: 0,
                 index: null,
-                $"it is missing or an older copy, and lacks the members of entry {unknown}"
+                $"it is missing or an older copy, and lacks the membership configuration of entry {unknown}"
             );
         }
 

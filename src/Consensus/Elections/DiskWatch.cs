@@ -164,7 +164,7 @@ internal sealed partial class DiskWatch(
             Log.Changed(
                 logger,
                 verdict.Problem is null ? LogLevel.Information : LogLevel.Warning,
-                verdict.Problem ?? "its disk keeps up again"
+                verdict.Problem ?? "its disk is healthy again"
             );
         }
     }
@@ -212,10 +212,14 @@ internal sealed partial class DiskWatch(
 
     private static partial class Log
     {
-        [LoggerMessage(1261, LogLevel.Warning, "leaves leading and clients to the other nodes, since {Problem}")]
+        [LoggerMessage(
+            1261,
+            LogLevel.Warning,
+            "this node stops serving clients and avoids leadership, since {Problem}"
+        )]
         public static partial void Withdraws(ILogger logger, string? problem);
 
-        [LoggerMessage(1262, LogLevel.Information, "serves clients again: its disk has responded")]
+        [LoggerMessage(1262, LogLevel.Information, "this node serves clients again: its disk is no longer stalled")]
         public static partial void Returns(ILogger logger);
 
         [LoggerMessage(EventId = 1263, Message = "{State}")]

@@ -467,14 +467,14 @@ internal sealed partial class Elector(
         [LoggerMessage(
             1251,
             LogLevel.Information,
-            "stands for election: {Leader} is {State}, last contact {Silence} ms ago"
+            "starting an election: {Leader} is {State}, last contact {Silence} ms ago"
         )]
         public static partial void Stands(ILogger logger, string leader, string state, long silence);
 
         [LoggerMessage(
             1253,
             LogLevel.Information,
-            "stands for election: no leader made contact in the {Silence} ms since the start"
+            "starting an election: no leader made contact in the {Silence} ms since this node started"
         )]
         public static partial void StandsFirst(ILogger logger, long silence);
     }

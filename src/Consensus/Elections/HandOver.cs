@@ -49,7 +49,8 @@ internal sealed class HandOver(
         if (peers.FirstOrDefault(peer => peer.Member.Id == id) is not { } successor)
         {
             return new LeadershipResult.Rejected(
-                $"{id} is no voter of this cluster: {string.Join(", ", peers.Select(peer => peer.Member.Id))} are"
+                $"{id} is not a voter of this cluster; the voters are "
+                    + $"{string.Join(", ", peers.Select(peer => peer.Member.Id))}"
             );
         }
 
@@ -161,7 +162,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Rejected("writes that are under way are not committed in time");
+            return new LeadershipResult.Rejected("writes in progress were not committed in time");
         }
 
         var hasWholeLog = await WaitForMatchAsync(successor, term, log.LastIndex, timeout, limit.Token);
@@ -204,7 +205,7 @@ internal sealed class HandOver(
             if (leader != successor)
             {
                 return new LeadershipResult.Rejected(
-                    $"{successor.Id} did not take over in time, " + $"and {leader.Id} leads"
+                    $"{successor.Id} did not take over in time, and {leader.Id} is now the leader"
                 );
             }
 
@@ -262,7 +263,7 @@ internal sealed class HandOver(
     private string TooFarBehind(PeerMember successor, long term) =>
         successor.MatchIndex(term) is var match and > 0
             ? $"{successor.Member.Id} is {log.LastIndex - match} entries behind"
-            : $"{successor.Member.Id} has not confirmed anything to this leader";
+            : $"{successor.Member.Id} has not acknowledged any entries to this leader";
 
     private bool IsReachable(PeerMember peer) => peer.LastContact < options.ElectionTimeout * 2;
 }

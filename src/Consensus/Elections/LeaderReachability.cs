@@ -121,13 +121,13 @@ internal sealed partial class LeaderReachability(
 
     private static partial class Log
     {
-        [LoggerMessage(1257, LogLevel.Warning, "is not ready: {Reason}")]
+        [LoggerMessage(1257, LogLevel.Warning, "this node is not ready: {Reason}")]
         public static partial void Unreachable(ILogger logger, string reason);
 
-        [LoggerMessage(1255, LogLevel.Information, "can connect to the leader, {Leader}, again")]
+        [LoggerMessage(1255, LogLevel.Information, "this node can connect to the leader, {Leader}, again")]
         public static partial void Reached(ILogger logger, string leader);
 
-        [LoggerMessage(1256, LogLevel.Warning, "hands over the leadership, since {Voters} can't connect to this node")]
+        [LoggerMessage(1256, LogLevel.Warning, "transferring leadership, because {Voters} can't connect to this node")]
         public static partial void HandsOver(ILogger logger, string voters);
     }
 }

@@ -73,7 +73,9 @@ internal sealed partial class LeadershipChanges(
         {
             return alive.Id == options.Self.Id
                 ? new LeadershipResult.Done(alive)
-                : new LeadershipResult.Rejected($"{alive.Id} leads, and proved it: it can hand over");
+                : new LeadershipResult.Rejected(
+                    $"{alive.Id} is the leader and still has a quorum: transfer the leadership instead"
+                );
         }
 
         // This node may be unable to campaign, for example because it is drained.
@@ -98,7 +100,7 @@ internal sealed partial class LeadershipChanges(
                 {
                     return leader.Id == options.Self.Id
                         ? new LeadershipResult.Done(leader)
-                        : new LeadershipResult.Rejected($"{leader.Id} leads");
+                        : new LeadershipResult.Rejected($"{leader.Id} became the leader instead");
                 }
             }
         }
@@ -137,7 +139,9 @@ internal sealed partial class LeadershipChanges(
             {
                 elector.IsDrained = false;
                 storage.IsDrained = false;
-                return new LeadershipResult.Rejected($"no node can lead instead of {options.Self.Id}: {rejected.Why}");
+                return new LeadershipResult.Rejected(
+                    $"no node can take over the leadership from {options.Self.Id}: {rejected.Why}"
+                );
             }
 
             return new LeadershipResult.Done(knownLeader.Leader);

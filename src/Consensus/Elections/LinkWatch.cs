@@ -91,7 +91,7 @@ internal sealed partial class LinkWatch(PeerTable peers, TimeProvider time, ILog
     [LoggerMessage(EventId = 1258, Message = "can't connect to {Peer}: {Reason}")]
     private static partial void LogBroken(ILogger logger, LogLevel level, string peer, string reason);
 
-    [LoggerMessage(1259, LogLevel.Information, "can connect to {Peer} again")]
+    [LoggerMessage(1259, LogLevel.Information, "this node can connect to {Peer} again")]
     private static partial void LogRestored(ILogger logger, string peer);
 
     private sealed class Link

@@ -94,7 +94,7 @@ internal sealed partial class FeederDirector(
 
     private static partial class Log
     {
-        [LoggerMessage(1271, LogLevel.Information, "{Feeder} feeds the read replica {Replica}")]
+        [LoggerMessage(1271, LogLevel.Information, "{Feeder} now replicates the log to the read replica {Replica}")]
         public static partial void Assigned(ILogger logger, string feeder, string replica);
     }
 }

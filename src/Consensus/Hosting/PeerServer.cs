@@ -284,7 +284,9 @@ internal sealed partial class PeerServer(
         var isAccepted = callers.Of(hello.From, hello.Configuration) is CallerStanding.Accepted;
         if (!isAccepted || hello.HistorySpan.Contradicts(identity.HistorySpan()))
         {
-            throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
+            throw new ConnectionAbortedException(
+                "the peer is no longer accepted, and gets the reason when it reconnects"
+            );
         }
     }
 
@@ -328,7 +330,7 @@ internal sealed partial class PeerServer(
         hello = default;
         if (frame.Kind != FrameKind.Hello)
         {
-            return "the first frame of a connection is a hello";
+            return "the first frame of a connection must be a hello";
         }
 
         hello = Frame.ReadHello(frame.Body.Span);
@@ -345,11 +347,11 @@ internal sealed partial class PeerServer(
         return hello switch
         {
             _ when identity.Protocols.NewestCommon(hello.Protocols) is null =>
-                $"{identity.NodeId} speaks {identity.Protocols}, and {hello.From} {hello.Protocols}: "
-                    + "nodes of two neighbouring versions work together, docs/operate/upgrade.md",
+                $"{identity.NodeId} speaks {identity.Protocols}, but {hello.From} speaks {hello.Protocols}: only "
+                    + "nodes of consecutive releases are sure to be compatible; see docs/operate/upgrade.md",
             _ when hello.ClusterId != identity.ClusterId =>
-                $"{identity.NodeId} is of cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
-            _ when hello.To != identity.NodeId => $"this address is {identity.NodeId}'s, not {hello.To}'s",
+                $"{identity.NodeId} belongs to cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
+            _ when hello.To != identity.NodeId => $"this address belongs to {identity.NodeId}, not {hello.To}",
             _ when hello.HistorySpan.Contradicts(identity.HistorySpan()) => ExclusionMessages.TwoHistories(
                 identity.NodeId,
                 hello.From
@@ -445,7 +447,7 @@ internal sealed partial class PeerServer(
                 return await handler.ReceiveSnapshotAsync(frame.Kind, frame.Body, token);
 
             default:
-                throw new InvalidDataException($"a {frame.Kind} frame on the connection for {channel}");
+                throw new InvalidDataException($"unexpected {frame.Kind} frame on the {channel} connection");
         }
     }
 

@@ -26,7 +26,9 @@ internal sealed partial class RaftCore
     {
         if (request.OnBehalfOf is not null && !IsReplica)
         {
-            throw new InvalidDataException("only a read replica takes entries from a feeder");
+            throw new InvalidDataException(
+                "only a read replica accepts log entries from a node that is not the leader"
+            );
         }
 
         while (true)

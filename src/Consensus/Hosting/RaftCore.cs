@@ -485,7 +485,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1001, LogLevel.Information, "{Leader} leads, as this node sees it in term {Term}")]
+        [LoggerMessage(1001, LogLevel.Information, "this node sees {Leader} as the leader in term {Term}")]
         public static partial void LeaderChanged(ILogger logger, string leader, long term);
     }
 }

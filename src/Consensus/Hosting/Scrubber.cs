@@ -182,7 +182,7 @@ internal sealed partial class Scrubber(
                 Path.Combine(folder, name),
                 end,
                 index: null,
-                "records that were synced are missing"
+                "records that were synced to disk are missing"
             );
         }
     }
@@ -227,7 +227,7 @@ internal sealed partial class Scrubber(
 
     private static partial class Log
     {
-        [LoggerMessage(1246, LogLevel.Error, "scrubbing has found damage: {Damage}")]
+        [LoggerMessage(1246, LogLevel.Error, "the background integrity check (scrub) found corruption: {Damage}")]
         public static partial void Found(ILogger logger, string damage);
     }
 }

@@ -13,8 +13,8 @@ internal class LogDamageException : Exception
             path,
             offset,
             index is { } at
-                ? $"{path} is damaged at offset {offset}: {what}; the log can't be trusted from index {at} on"
-                : $"{path} is damaged at offset {offset}: {what}"
+                ? $"{path} is corrupt at offset {offset}: {what}; the log can't be trusted from index {at} on"
+                : $"{path} is corrupt at offset {offset}: {what}"
         ) => Index = index;
 
     /// <summary>For the subclasses, which write their own message.</summary>
@@ -37,12 +37,13 @@ internal sealed class LogGoneException(string data)
     : LogDamageException(
         System.IO.Path.Combine(data, LogFolder.Name),
         offset: 0,
-        $"{Describe(data)} No other node has what was in it: bring it back, or restore a backup into a new folder"
+        $"{Describe(data)} No other node has a copy of the log: put it back, or restore a backup into a new data "
+            + "directory"
     )
 {
     public static string Describe(string data) =>
-        $"{PinnedDirectory.Describe(System.IO.Path.Combine(data, LogFolder.Name))} is empty or gone, though this node had a log: "
-        + $"is its disk mounted?";
+        $"{PinnedDirectory.Describe(System.IO.Path.Combine(data, LogFolder.Name))} is empty or missing, although this "
+        + "node had a Raft log: is its disk mounted?";
 }
 
 /// <summary>The log is missing, and nothing else shows whether a membership change was committed.</summary>
@@ -63,5 +64,5 @@ internal sealed class NewerFormatException(string path, long offset, string what
     : LogDamageException(
         path,
         offset,
-        $"{path} has {what}: a newer version wrote it, and this one must not touch it (docs/operate/upgrade.md)"
+        $"{path} has {what}: a newer version wrote it, and this version can't open it (docs/operate/upgrade.md)"
     );

@@ -19,7 +19,7 @@ internal static class LogFaults
     public static string MessageOf(Exception thrown) =>
         thrown is DiskException or LogDamageException
             ? thrown.Message
-            : $"the log broke: {thrown.GetType().Name}: {thrown.Message}";
+            : $"the Raft log failed: {thrown.GetType().Name}: {thrown.Message}";
 
     /// <summary>
     /// Calls <paramref name="fatal"/>, which ends the process with an exit code and a message. In tests it returns. The

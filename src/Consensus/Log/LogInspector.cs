@@ -90,7 +90,7 @@ public static class LogInspector
     {
         if (header.Sequence != sequenceOfFile)
         {
-            return $"its header is that of segment {header.Sequence:x16}";
+            return $"its header belongs to segment {header.Sequence:x16}";
         }
 
         if (previous is not { } previousHeader)
@@ -190,7 +190,7 @@ public static class LogInspector
                 yield return new LogFinding.Damaged(
                     name,
                     offset,
-                    "an unreadable record before others that were written after it was synced"
+                    "an unreadable record that had been synced to disk, followed by later records"
                 );
                 break;
             default:

@@ -72,7 +72,7 @@ internal sealed class LogRecovery
                 segment.Header.Sequence == sequence,
                 file,
                 offset: 0,
-                $"its header is that of segment {segment.Header.Sequence:x16}"
+                $"its header belongs to segment {segment.Header.Sequence:x16}"
             );
             if (segments.Count > 0)
             {
@@ -121,8 +121,8 @@ internal sealed class LogRecovery
             segment.Header.BaseIndex == Terms.Last && segment.Header.BaseTerm == Terms.LastTerm,
             segment.File,
             offset: 0,
-            $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, "
-                + $"and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
+            $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, but the log "
+                + $"before it ends at {Terms.Last} of term {Terms.LastTerm}"
         );
 
         var scan = new SegmentScan(segment.File, segment.Salt);
@@ -141,7 +141,7 @@ internal sealed class LogRecovery
                 tail != TailKind.Damaged,
                 segment.File,
                 end,
-                "an unreadable record before others that were written after it was synced",
+                "an unreadable record that had been synced to disk, followed by later records",
                 Terms.Last + 1
             );
             End = end;

@@ -89,7 +89,7 @@ internal readonly record struct SegmentHeader(
 
         if (!source.StartsWith(Magic))
         {
-            return "it does not begin as a log segment does";
+            return "it does not begin with the signature of a log segment";
         }
 
         if (!SmallFile.HasValidChecksum(source[..Bytes]))
@@ -101,7 +101,7 @@ internal readonly record struct SegmentHeader(
         var version = (int)reader.U32();
         if (version is not (Version or VersionWithReset) || reader.U32() != RecordsBegin)
         {
-            return $"it has format version {version}, and this program reads versions {Version} and {VersionWithReset}";
+            return $"it has format version {version}, but this program reads versions {Version} and {VersionWithReset}";
         }
 
         header = new SegmentHeader(

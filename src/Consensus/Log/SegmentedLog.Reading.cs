@@ -62,7 +62,7 @@ public sealed partial class SegmentedLog
     private DiskRun LocateOnDisk(long first, long last, long budget)
     {
         var segment = _index.Find(first);
-        Invariant.Holds(segment is not null, "what is not in memory is in a segment");
+        Invariant.Holds(segment is not null, "an entry that is not in memory must be in a log segment");
 
         // The run stays within this segment, and stops before the entries that are in memory.
         var lastWanted = Math.Min(Math.Min(last, segment.Last), _recent.First - 1);

@@ -26,9 +26,9 @@ public sealed partial class SegmentedLog
             ThrowIfUnusable();
             Invariant.Holds(
                 index >= 1 && term >= 1 && _terms.TermAt(index) != term,
-                "the log is reset only to an entry that it lacks"
+                "the log may be reset only to an entry that it lacks"
             );
-            Invariant.Holds(_pendingReset is null, "only one reset of the log runs at a time");
+            Invariant.Holds(_pendingReset is null, "only one reset of the log may run at a time");
             _pendingReset = reset = new PendingReset(
                 index,
                 term,

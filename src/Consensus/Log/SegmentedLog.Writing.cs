@@ -357,7 +357,7 @@ public sealed partial class SegmentedLog
     }
 
     private LogFailedException Closed() =>
-        new(_failure?.ExitCode ?? ExitCode.Internal, _failure?.Message ?? "the log was closed");
+        new(_failure?.ExitCode ?? ExitCode.Internal, _failure?.Message ?? "the Raft log was closed");
 
     private enum Work
     {

@@ -201,7 +201,7 @@ public sealed partial class SegmentedLog : IRaftLog
         lock (_gate)
         {
             ThrowIfUnusable();
-            Invariant.Holds(index <= _syncedIndex + 1, "only what is synced is dropped from the log");
+            Invariant.Holds(index <= _syncedIndex + 1, "only synced entries may be dropped from the log");
             if (index > _dropBefore)
             {
                 _dropBefore = index;
@@ -281,8 +281,8 @@ public sealed partial class SegmentedLog : IRaftLog
 
     private static void CheckEntry(long term, long previousTerm, int length)
     {
-        Invariant.Holds(term >= 1 && term >= previousTerm, "terms never fall along the log");
-        Invariant.Holds(length <= LogRecord.MaximumLength, "an entry fits into a record");
+        Invariant.Holds(term >= 1 && term >= previousTerm, "terms must not decrease along the log");
+        Invariant.Holds(length <= LogRecord.MaximumLength, "a log entry must fit into one record");
     }
 
     /// <summary>
@@ -349,7 +349,7 @@ public sealed partial class SegmentedLog : IRaftLog
             {
                 Invariant.Holds(
                     entry.Index > committed && entry.Index >= _firstIndex,
-                    "a committed entry is never replaced by one of another term"
+                    "a committed entry must never be replaced by one of another term"
                 );
                 break;
             }
@@ -360,12 +360,12 @@ public sealed partial class SegmentedLog : IRaftLog
 
     private void CheckConsecutive(ReadOnlySpan<LogEntry> entries)
     {
-        Invariant.Holds(entries[0].Index <= _lastIndex + 1, "entries follow the log without a gap");
+        Invariant.Holds(entries[0].Index <= _lastIndex + 1, "entries must follow the log without a gap");
         var next = entries[0].Index;
         var term = _terms.TermAt(entries[0].Index - 1) ?? 0;
         foreach (ref readonly var entry in entries)
         {
-            Invariant.Holds(entry.Index == next++, "a leader's entries have consecutive indexes");
+            Invariant.Holds(entry.Index == next++, "a leader's entries must have consecutive indexes");
             CheckEntry(entry.Term, term, entry.Payload.Length);
             term = entry.Term;
         }

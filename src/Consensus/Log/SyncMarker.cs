@@ -113,7 +113,7 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
         string? error = null;
         if (last.Header.Sequence < recorded.Sequence)
         {
-            error = $"it is the last file, and segment {recorded.Sequence:x16} was written after it";
+            error = $"it is the last file, but segment {recorded.Sequence:x16} was written after it";
         }
         else if (last.Salt != recorded.Salt)
         {

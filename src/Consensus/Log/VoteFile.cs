@@ -121,7 +121,7 @@ internal static class VoteFile
                 Path.Combine(folder, LogFolder.SegmentName(1)),
                 offset: 0,
                 index: 1,
-                $"all segments are missing, and the vote file beside them is in term {vote.Term}"
+                $"all log segments are missing, but the vote file shows that this node reached term {vote.Term}"
             );
         }
     }

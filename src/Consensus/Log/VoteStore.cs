@@ -61,8 +61,8 @@ public sealed class VoteStore : IVoteStore
             }
 
             var before = _saved.Vote;
-            Invariant.Holds(term >= before.Term, "a node's term never falls");
-            Invariant.Holds(votedFor.Length <= Vote.MaximumName, "a voted-for name fits into the vote file");
+            Invariant.Holds(term >= before.Term, "a node's term must not decrease");
+            Invariant.Holds(votedFor.Length <= Vote.MaximumName, "the candidate's name must fit into the vote file");
             if (term == before.Term && votedFor.SequenceEqual(before.VotedFor.Span))
             {
                 return;
@@ -168,7 +168,8 @@ public sealed class VoteStore : IVoteStore
                 Path.Combine(folder, LogFolder.Vote),
                 offset: 0,
                 index: null,
-                "it is missing beside a log that has entries; a node that forgot its vote could vote twice in a term"
+                "it is missing, although the Raft log has entries; a node that forgot its vote could vote twice in a "
+                    + "term"
             );
         }
     }

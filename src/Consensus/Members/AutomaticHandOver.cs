@@ -57,7 +57,7 @@ internal sealed partial class AutomaticHandOver(
         if (_rules.ChooseSuccessor(persistent.LeaderTerm, leader, others, now()) is { } successor)
         {
             var otherReason = isSlow ? "this node's disk is slow" : "it has a higher priority";
-            Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node's disk is low" : otherReason);
+            Log.HandsOver(logger, successor, leader.IsDiskLow ? "this node is low on disk space" : otherReason);
             await leadership.HandOverAsync(successor, cancellation);
         }
 
@@ -77,7 +77,7 @@ internal sealed partial class AutomaticHandOver(
 
     private static partial class Log
     {
-        [LoggerMessage(1312, LogLevel.Information, "hands over the leadership to {Member}, since {Reason}")]
+        [LoggerMessage(1312, LogLevel.Information, "transferring leadership to {Member}, because {Reason}")]
         public static partial void HandsOver(ILogger logger, string member, string reason);
     }
 }

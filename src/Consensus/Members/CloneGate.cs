@@ -103,7 +103,11 @@ internal sealed class CloneGate(string self, PeerTable peers, CallerMembership c
         var isElsewhere = original is null && caller.Contradicts(peer.Member);
         if (isElsewhere && await forks.FindsLeaderWithAsync(peer.Member) && peer.Link.Process != caller)
         {
-            return new CloneRejection($"{peer.Member.Id} has not been moved from {peer.Member.Peer}", IsFinal: false);
+            return new CloneRejection(
+                $"{peer.Member.Id} connects from a new address, but the member has not been moved from "
+                    + $"{peer.Member.Peer}",
+                IsFinal: false
+            );
         }
 
         _cleared.AddOrUpdate(peer, caller);

@@ -37,7 +37,7 @@ internal sealed partial class MembershipChanges(
     ILogger logger
 )
 {
-    private const string AnotherChange = "another change of the membership is under way";
+    private const string AnotherChange = "another membership change is in progress";
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
 
@@ -271,9 +271,9 @@ internal sealed partial class MembershipChanges(
 
             // The first two keep any majority of the old voters overlapping with any majority of the new ones.
             var addedVoters = next.Voters.Count() - view.Current.Voters.Count();
-            Invariant.Holds(Math.Abs(addedVoters) <= 1, "a change adds or removes at most one voter");
-            Invariant.Holds(view.IsCommitted, "a change of the members follows a committed one");
-            Invariant.Holds(next.StateVersion >= view.Current.StateVersion, "the state version never falls");
+            Invariant.Holds(Math.Abs(addedVoters) <= 1, "a membership change may add or remove at most one voter");
+            Invariant.Holds(view.IsCommitted, "the previous membership change must be committed first");
+            Invariant.Holds(next.StateVersion >= view.Current.StateVersion, "the state version must not decrease");
 
             // If the members have changed meanwhile, the replicas were prepared for the wrong configuration.
             return configurations.Newest(log).Index == preparedUnder.Index
@@ -306,11 +306,11 @@ internal sealed partial class MembershipChanges(
                 return await handOver(cancellation) is LeadershipResult.Rejected rejected
                     ? new MembershipResponse.Rejected(
                         MembershipRejection.NobodyToLead,
-                        $"{change.Id} leads, and can't hand over: {rejected.Why}"
+                        $"{change.Id} is the leader, and can't transfer leadership: {rejected.Why}"
                     )
                     : new MembershipResponse.NotLeader();
             default:
-                throw new InvariantException($"no way to carry out {decision}");
+                throw new InvariantException($"unhandled membership decision {decision}");
         }
     }
 
@@ -399,21 +399,21 @@ internal sealed partial class MembershipChanges(
         [LoggerMessage(
             1301,
             LogLevel.Information,
-            "proposes with entry {Index} that the members be {Members}, with state version {StateVersion}"
+            "proposing a membership change in entry {Index}: members {Members}, state version {StateVersion}"
         )]
         public static partial void Proposed(ILogger logger, long index, string members, int stateVersion);
 
         [LoggerMessage(
             1302,
             LogLevel.Information,
-            "the members are {Members}, with state version {StateVersion}, by entry {Index}"
+            "the members are {Members}, with state version {StateVersion}, as of entry {Index}"
         )]
         public static partial void Committed(ILogger logger, long index, string members, int stateVersion);
 
         [LoggerMessage(
             1303,
             LogLevel.Information,
-            "hands over the leadership, since {Member} is this node and is to lose its vote or its address"
+            "transferring leadership, because this node ({Member}) is about to be demoted, removed or moved"
         )]
         public static partial void HandsOver(ILogger logger, string member);
 
@@ -423,7 +423,8 @@ internal sealed partial class MembershipChanges(
         [LoggerMessage(
             1319,
             LogLevel.Warning,
-            "has raised the state version to {StateVersion}: no node can be rolled back to a release that lacks it"
+            "raised the state version to {StateVersion}: nodes can no longer be downgraded to a release that does "
+                + "not support it"
         )]
         public static partial void Raised(ILogger logger, int stateVersion);
     }

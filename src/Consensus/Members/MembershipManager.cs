@@ -205,7 +205,11 @@ internal sealed partial class MembershipManager(
         [LoggerMessage(1311, LogLevel.Information, "{Member} stays a learner for now: {Reason}")]
         public static partial void NotPromoted(ILogger logger, string member, string reason);
 
-        [LoggerMessage(1315, LogLevel.Information, "has removed the read replica {Member}, because it stays silent")]
+        [LoggerMessage(
+            1315,
+            LogLevel.Information,
+            "removed the read replica {Member}, because it has been unresponsive for too long"
+        )]
         public static partial void Forgot(ILogger logger, string member);
     }
 }

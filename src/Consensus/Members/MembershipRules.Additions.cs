@@ -26,20 +26,20 @@ internal sealed partial class MembershipRules
             case { IsReplica: false } when joining.IsReplica:
                 return Reject(
                     MembershipRejection.MemberExists,
-                    $"there is a member {joining.Id}, which is no read replica; give the replica another name"
+                    $"the member {joining.Id} already exists, and is not a read replica; give the replica another name"
                 );
             case { IsReplica: false } running when Responds(view, running.Id):
                 return Reject(
                     MembershipRejection.MemberExists,
-                    $"there is a member {running.Id} at {running.Member.Url} and {running.Member.Peer}, "
-                        + "and it is running; give a new node a new name"
+                    $"there is already a member {running.Id} at {running.Member.Url} and {running.Member.Peer}, and "
+                        + "it is running; give a new node a new name"
                 );
             case { IsReplica: false } other:
                 return Reject(
                     MembershipRejection.MemberExists,
-                    $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; "
-                        + $"give a new node a new name, or first run 'raftctl member move {other.Id} "
-                        + $"--url {joining.Member.Url} --peer {joining.Member.Peer}'"
+                    $"there is already a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; give a new "
+                        + $"node a new name, or first run 'raftctl member move {other.Id} --url {joining.Member.Url} "
+                        + $"--peer {joining.Member.Peer}'"
                 );
         }
 
@@ -52,8 +52,8 @@ internal sealed partial class MembershipRules
                 {
                     return Reject(
                         MembershipRejection.ChangeInProgress,
-                        $"the read replica {member.Id} at {member.Member.Url} has that name or address, "
-                            + "and is replaced only after some seconds of silence"
+                        $"the read replica {member.Id} at {member.Member.Url} has that name or address, and is "
+                            + "replaced only after it has been unresponsive for several seconds"
                     );
                 }
 
@@ -125,7 +125,7 @@ internal sealed partial class MembershipRules
             ? new MembershipDecision.Propose(current.Without(replica.Id).With(joining))
             : Reject(
                 MembershipRejection.TooManyMembers,
-                $"the cluster has {current.Members.Length} members, and may have no more"
+                $"the cluster has {current.Members.Length} members, which is the maximum"
             );
     }
 }

@@ -131,7 +131,7 @@ internal sealed partial class MembershipRules
         // The voter may have returned while the spare fetched the leaderless tables.
         if (!IsSpare(view, spare) || NextReplacement(view, spare.Id) != step)
         {
-            return Reject(MembershipRejection.ChangeInProgress, $"{step.Voter} no longer needs a successor");
+            return Reject(MembershipRejection.ChangeInProgress, $"{step.Voter} no longer needs to be replaced");
         }
 
         var promoted = spare with { Role = MemberRole.Voter };

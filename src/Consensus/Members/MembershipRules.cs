@@ -107,7 +107,8 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         {
             return Reject(
                 MembershipRejection.MembersTooOld,
-                $"the state version can rise only while all voters respond: start or remove {string.Join(", ", down)}"
+                "the state version can be raised only while all voters respond: start or remove "
+                    + $"{string.Join(", ", down)}"
             );
         }
 
@@ -131,8 +132,8 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
 
         return Reject(
             MembershipRejection.MembersTooOld,
-            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: "
-                + $"bring all nodes to this version first, and state IP addresses until then"
+            $"{string.Join(", ", older)} did not report support for DNS names in member addresses: upgrade all nodes "
+                + "to this version first, and use IP addresses until then"
         );
     }
 
@@ -177,10 +178,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         var existing = view.Current.Find(change.Id);
         if (!view.IsCommitted)
         {
-            return Reject(
-                MembershipRejection.ChangeInProgress,
-                "an earlier change of the membership is not committed yet"
-            );
+            return Reject(MembershipRejection.ChangeInProgress, "an earlier membership change is not committed yet");
         }
 
         // existing is the member that has the requested name; null if there is none.
@@ -192,7 +190,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             (MemberChange.Succeed step, { } spare) => DecideSuccession(view, spare, step),
             (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
             (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
-            _ => throw new InvariantException($"no decision on {change}"),
+            _ => throw new InvariantException($"unhandled membership change {change}"),
         };
     }
 
@@ -289,11 +287,11 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             .Select(member =>
                 member.Version == 0
                     ? $"{member.Id} has not reported its version"
-                    : $"{member.Id} applies up to {member.Version}"
+                    : $"{member.Id} supports up to {member.Version}"
             );
         return Reject(
             MembershipRejection.MembersTooOld,
-            $"not all members can apply entries of version {version}: {string.Join(", ", behind)}"
+            $"not all members support state version {version}: {string.Join(", ", behind)}"
         );
     }
 
@@ -302,7 +300,8 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         view.Current.Members.FirstOrDefault(other => other.Id != member.Id && SharesAddress(other, member)) is { } taken
             ? Reject(
                 MembershipRejection.AddressTaken,
-                $"{taken.Id} has {taken.Member.Url} and {taken.Member.Peer}: addresses must differ"
+                $"{taken.Id} already uses {taken.Member.Url} and {taken.Member.Peer}: each member needs its own "
+                    + "addresses"
             )
             : null;
 
@@ -382,7 +381,8 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
 
         return Reject(
             MembershipRejection.LearnerBehind,
-            $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {maxLag} entries may be lacking"
+            $"{old.Id} can't be promoted to voter yet: {Describe(view, old.Id)}; it may be at most {maxLag} entries "
+                + "behind"
         );
     }
 
@@ -419,9 +419,8 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
             var unhealthy = voters.Where(id => !IsHealthy(view, id)).Select(id => $"{id} ({Describe(view, id)})");
             return Reject(
                 MembershipRejection.WouldLoseQuorum,
-                $"of the {voters.Length} voters afterwards {next.Majority} would be needed, "
-                    + $"and only {healthy} {(healthy == 1 ? "is" : "are")} well; "
-                    + $"not so {string.Join(", ", unhealthy)}"
+                $"after this change a quorum would need {next.Majority} of {voters.Length} voters, but only {healthy} "
+                    + $"{(healthy == 1 ? "is" : "are")} healthy; unhealthy: {string.Join(", ", unhealthy)}"
             );
         }
 
@@ -435,8 +434,8 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
         {
             { IsStalled: true } => "its disk is stalled",
             { LastContact: null } => "no contact yet",
-            { Match: 0 } => "it has nothing of the log yet",
-            { IsRecovering: true, Lag: var lag } => $"it is still catching up and gives no vote, {lag} entries behind",
+            { Match: 0 } => "it has not replicated any log entries yet",
+            { IsRecovering: true, Lag: var lag } => $"it is still catching up and does not vote, {lag} entries behind",
             { HasFailed: true, LastContact: { } contact } =>
                 $"it does not respond, last contact {contact.TotalMilliseconds:0} ms ago",
             { LastContact: { } contact, Lag: var lag } =>

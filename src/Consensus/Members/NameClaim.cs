@@ -138,8 +138,9 @@ internal sealed partial class NameClaim(
         [LoggerMessage(
             1341,
             LogLevel.Warning,
-            "has new addresses and an outdated data directory, so it may be a clone. It waits {Seconds} s for {Node} to "
-                + "return at {Address}, and then replaces it. To skip the wait, restart it with --rebuild"
+            "this node has new addresses and an outdated data directory, so it may be a clone. It waits {Seconds} s "
+                + "for {Node} to return at {Address}, and then replaces it. To skip the wait, restart it with "
+                + "--rebuild"
         )]
         public static partial void Waits(ILogger logger, long seconds, string node, string address);
     }

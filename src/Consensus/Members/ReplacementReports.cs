@@ -24,7 +24,7 @@ internal sealed partial class ReplacementReports(MembershipRules rules, Consensu
         if (response is MembershipResponse.Rejected rejected && _lastRejected != (change, rejected.Reason))
         {
             _lastRejected = (change, rejected.Reason);
-            LogReplacement(logger, $"the change of {change.Id} waits: {rejected.Detail}");
+            LogReplacement(logger, $"the membership change for {change.Id} is postponed: {rejected.Detail}");
         }
 
         if (response is not (MembershipResponse.Done { Changed: true } or MembershipResponse.Unknown))
@@ -34,10 +34,18 @@ internal sealed partial class ReplacementReports(MembershipRules rules, Consensu
 
         var (step, member, text) = change switch
         {
-            MemberChange.Succeed { Voter: var voter } => ("promote", voter, $"{change.Id} succeeds the dead {voter}"),
-            MemberChange.Add => ("move", change.Id, $"a new machine takes over the name of the dead {change.Id}"),
-            MemberChange.Remove => ("remove", change.Id, $"the dead {change.Id} is removed"),
-            _ => ("demote", change.Id, $"{change.Id} has a successor, and becomes a learner"),
+            MemberChange.Succeed { Voter: var voter } => (
+                "promote",
+                voter,
+                $"{change.Id} is promoted to replace the dead voter {voter}"
+            ),
+            MemberChange.Add => (
+                "move",
+                change.Id,
+                $"a new machine takes over the name of the dead member {change.Id}"
+            ),
+            MemberChange.Remove => ("remove", change.Id, $"the dead member {change.Id} is removed"),
+            _ => ("demote", change.Id, $"{change.Id} has been replaced as a voter, and becomes a learner"),
         };
         var isCommitted = response is MembershipResponse.Done;
         LogReplacement(logger, isCommitted ? text : $"{text}, if that entry is committed");

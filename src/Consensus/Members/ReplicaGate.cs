@@ -136,8 +136,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     }
 
     private static string DescribeLoss(string id) =>
-        $"{id} did not respond, and was removed without a hand-over. Writes to tables without a leader that only {id} "
-        + "has, such as those with w=1, are lost";
+        $"{id} did not respond, and was removed without transferring its rows. Writes to leaderless tables that only "
+        + $"{id} has, such as those with w=1, are lost";
 
     /// <summary>Has the replicas move the rows for a change, and returns why it must still wait, or null.</summary>
     private static async ValueTask<RemovalWait?> PrepareAsync(
@@ -237,8 +237,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     private string DescribeSilence(IReplicaHandler handler, MemberChange change, MembershipView view)
     {
         var advice =
-            $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which abandons the rows "
-            + "that only it has";
+            $"If it is permanently lost, run 'raftctl member remove {change.Id} --dead', which abandons the rows that "
+            + "only it has";
         if (IsLeaving(handler, change))
         {
             return $"{change.Id} was handing its rows over, and does not respond now: start it again. {advice}";
@@ -250,7 +250,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
 
         return rules.UntilDead(view, change.Id) > TimeSpan.Zero
-            ? $"{change.Id} does not respond, and has not been silent long enough to count as dead, so retry"
+            ? $"{change.Id} does not respond, but has not been unresponsive long enough to count as dead: retry later"
             : $"{change.Id} does not respond, but its address accepts connections: resume or restart it. {advice}";
     }
 }

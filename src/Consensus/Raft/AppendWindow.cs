@@ -227,8 +227,8 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         }
         else
         {
-            Invariant.Holds(append.Previous == _next - 1, "entries are sent without a gap");
-            Invariant.Holds(_flow == Flow.Streaming || _requests == 0, "a probe is the only request in flight");
+            Invariant.Holds(append.Previous == _next - 1, "entries must be sent without a gap");
+            Invariant.Holds(_flow == Flow.Streaming || _requests == 0, "a probe must be the only request in flight");
             (_requests, _bytes, _sentAt) = (_requests + 1, _bytes + append.Bytes, view.Now);
             _next = append.Last + 1;
             _sentCommit = Math.Min(append.Committed, append.Last);
@@ -273,7 +273,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return false;
         }
 
-        Invariant.Holds(_flow != Flow.Paused, "a paused window has sent nothing in its epoch");
+        Invariant.Holds(_flow != Flow.Paused, "a paused replication window must not have sent anything in its epoch");
         BecomeResponding(counts);
         if ((HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
         {
@@ -306,7 +306,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
             return;
         }
 
-        Invariant.Holds(_flow != Flow.Paused, "a paused window has sent nothing in its epoch");
+        Invariant.Holds(_flow != Flow.Paused, "a paused replication window must not have sent anything in its epoch");
 
         // After a first failure, an empty probe follows at once. If the request was such a probe already, the member is
         // down, and the next one waits for a heartbeat.
@@ -333,7 +333,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         Match = _contact == Contact.Counting && Mutant.Is(ReplicationMutants.CommitByStaleReply) ? _next - 1 : Match;
         Match = Mutant.Is(Mutant.CountSnapshot) ? Math.Min(Match, _next - 1) : Match;
 #endif
-        Invariant.Holds(Match < _next, "a member acknowledges only what it was sent");
+        Invariant.Holds(Match < _next, "a member may acknowledge only entries that were sent to it");
     }
 
     /// <returns>Whether only a snapshot can help the member.</returns>
@@ -391,6 +391,6 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         _bypasses -= append.IsBypass ? 1 : 0;
         _requests -= append.IsBypass ? 0 : 1;
         _bytes -= append.Bytes;
-        Invariant.Holds(_bypasses >= 0 && _requests >= 0 && _bytes >= 0, "each request ends once");
+        Invariant.Holds(_bypasses >= 0 && _requests >= 0 && _bytes >= 0, "each append request must complete only once");
     }
 }

@@ -276,7 +276,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
         IDataTransferObject configuration,
         long configurationVersion,
         CancellationToken token
-    ) => throw new InvariantException("the log never gives the library a snapshot");
+    ) => throw new InvariantException("the log must never pass a snapshot to the Raft library");
 
     // Reads use this project's own read index, so the library's is never requested.
     Task<long?> IRaftClusterMember.SynchronizeAsync(long commitIndex, CancellationToken token) =>

@@ -138,7 +138,8 @@ internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null)
 
     private PeerMember Make(ConfiguredMember member)
     {
-        var peer = Factory?.Invoke(member) ?? throw new InvalidOperationException("the table has no factory yet");
+        var peer =
+            Factory?.Invoke(member) ?? throw new InvalidOperationException("the peer table has no member factory yet");
         peer.Matched += () => Changed?.Invoke();
         return peer;
     }

@@ -229,7 +229,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         lock (_termLock)
         {
             var vote = _votes.VotedFor.Span;
-            Invariant.Holds(vote.IsEmpty || vote.SequenceEqual(CandidateName), "a node votes once in a term");
+            Invariant.Holds(vote.IsEmpty || vote.SequenceEqual(CandidateName), "a node may vote only once in a term");
             if (vote.IsEmpty)
             {
                 SaveVote(_votes.Term, CandidateName);
@@ -261,7 +261,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
             // The library appends an empty entry when it considers an election won, so this is where the win is
             // checked.
-            Invariant.Holds(entry is EmptyLogEntry, "the library appends nothing but a leader's first entry");
+            Invariant.Holds(entry is EmptyLogEntry, "the Raft library may append only a new leader's empty entry");
             if (!_quorum.IsElected(entry.Term))
             {
                 // The library counted the votes by an outdated list of members. The candidate must start again, which
@@ -289,9 +289,12 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         var received = entries.RemainingCount > 0 ? new LogEntry[entries.RemainingCount] : [];
         for (var count = 0; count < received.Length && await entries.MoveNextAsync(); count++)
         {
-            Invariant.Holds(entries.Current is RaftEntry, "entries arrive through this project's transport alone");
+            Invariant.Holds(entries.Current is RaftEntry, "entries must arrive through RaftCluster's own transport");
             received[count] = ((RaftEntry)(object)entries.Current).Entry;
-            Invariant.Holds(received[count].Index == startIndex + count, "entries arrive with their own indexes");
+            Invariant.Holds(
+                received[count].Index == startIndex + count,
+                "each received entry must have the expected index"
+            );
             StoreIfConfiguration(
                 received[count].Index,
                 received[count].Term,
@@ -306,13 +309,13 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         if (!await _log.StoreAsync(received, last, _progress.Committed))
         {
             throw new OperationCanceledException(
-                "the entries were cut off by a later leader's before they were synced"
+                "the entries were replaced by those of a newer leader before they were synced to disk"
             );
         }
     }
 
     ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<TEntry>(TEntry entry, long startIndex, CancellationToken token) =>
-        throw new InvariantException("snapshots do not travel through the library's log");
+        throw new InvariantException("snapshots must not be appended to the Raft library's log");
 
     /// <summary>
     /// Commits up to an index, once this disk has it: a leader counts itself, so it must have it too.
@@ -326,7 +329,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             return 0L;
         }
 
-        Invariant.Holds(endIndex <= _log.LastIndex, "what is committed is in the log");
+        Invariant.Holds(endIndex <= _log.LastIndex, "committed entries must be in the log");
         // On a leader, recount the majority by the newest configuration, because the library's list of members may be
         // outdated.
         if (IsElected)
@@ -408,7 +411,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         get
         {
-            Invariant.Holds(_candidateRequest.Value is not null, "a vote is asked for by a candidate with a name");
+            Invariant.Holds(_candidateRequest.Value is not null, "a vote request must name its candidate");
             return _candidateRequest.Value.Candidate;
         }
     }

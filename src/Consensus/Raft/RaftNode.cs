@@ -83,7 +83,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             catch (UnreachableException gaveUp)
             {
                 // The library met an exception during an election and would stay silent for ever.
-                _stop(ExitCode.Internal, $"consensus gave up: {gaveUp.Message}");
+                _stop(ExitCode.Internal, $"the Raft library stopped with a fatal error: {gaveUp.Message}");
                 throw;
             }
         }

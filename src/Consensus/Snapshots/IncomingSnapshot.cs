@@ -68,7 +68,7 @@ internal sealed class IncomingSnapshot : IDisposable
         var (name, length) = IsComplete ? default : Manifest.Files[File];
         if (IsComplete || Offset + bytes.Length > length)
         {
-            throw new InvalidDataException($"more bytes than {name} of the snapshot has");
+            throw new InvalidDataException($"received more bytes than expected for the snapshot file {name}");
         }
 
         _open ??= _disk.Open(Path.Combine(Folder, name + PartialSuffix), DiskOpen.Create);

@@ -157,7 +157,7 @@ internal sealed partial class LogCompactor(
         [LoggerMessage(
             1248,
             LogLevel.Error,
-            "does not truncate its log, because the flushed rows can't be read: {Reason}"
+            "the Raft log is not truncated, because the rows that were flushed to disk can't be read: {Reason}"
         )]
         public static partial void Kept(ILogger logger, string reason);
     }

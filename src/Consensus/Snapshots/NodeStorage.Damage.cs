@@ -50,12 +50,13 @@ public sealed partial class NodeStorage : ILoggedStore
         }
         catch (DiskException failed)
         {
-            return $"{reason}; and that could not be noted, so start it with --rebuild: {failed.Message}";
+            return $"{reason}; the corruption could not be recorded on disk, so start the node with --rebuild: "
+                + $"{failed.Message}";
         }
     }
 
     /// <summary>Announces that the next start heals this damage, and returns the message with which to exit.</summary>
-    internal static string Healed(string reason, string from = "the others")
+    internal static string Healed(string reason, string from = "the other nodes")
     {
         SelfRestart.NextStartHeals();
         return $"{reason}; the next start rebuilds this node from {from}";

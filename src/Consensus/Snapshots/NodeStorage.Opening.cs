@@ -234,20 +234,21 @@ public sealed partial class NodeStorage
             || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term);
         if (logLacksEntry)
         {
-            return $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, "
-                + $"which ends at entry {log.LastIndex}, "
-                + "does not have it: one of the two is not this node's, or lost its end";
+            return $"the store has applied entry {applied.Index} of term {applied.Term}, but the Raft log, which ends "
+                + $"at entry {log.LastIndex}, does not have it: one of the two belongs to another node, or was "
+                + "truncated";
         }
 
         if (applied.Index < log.FirstIndex - 1)
         {
-            return $"the rows stand at entry {applied.Index}, "
-                + $"and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end. "
-                + $"Check {StorePointer.FileName}, the MANIFEST of the rows, and the oldest file of the log";
+            return $"the store is at entry {applied.Index}, but the Raft log begins only after entry "
+                + $"{log.FirstIndex - 1}: the store has lost its latest writes. Check {StorePointer.FileName}, "
+                + "the store's MANIFEST, and the oldest file of the log";
         }
 
         return pointer.IsLogBehind(log)
-            ? $"the rows stand at entry {applied.Index}, and not at their snapshot, entry {pointer.Index}"
+            ? $"the store is at entry {applied.Index}, but the snapshot that it was installed from is at entry "
+                + $"{pointer.Index}"
             : null;
     }
 

@@ -143,7 +143,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
             {
                 if (await RowReplay.TryReplaceAsync(folders, data, options with { SyncMarker = null }))
                 {
-                    warn?.Invoke($"has rebuilt its rows from its log: {reason}");
+                    warn?.Invoke($"this node has rebuilt its rows from its log: {reason}");
                 }
                 else
                 {
@@ -162,8 +162,8 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                     LocalDisk.Instance.CreateFolder(logFolder);
                     var aside = folders.SetAside(logFolder, end);
                     warn?.Invoke(
-                        $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; "
-                            + $"what its log was is in {PinnedDirectory.Describe(aside)}"
+                        $"this node is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; its old "
+                            + $"Raft log was moved to {PinnedDirectory.Describe(aside)}"
                     );
                 }
 
@@ -304,7 +304,9 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         {
             // The original log is back, as when its disk was not mounted at the last start.
             folders.EndWithoutLog();
-            warn?.Invoke("has its log again, which was gone at an earlier start, and counts as before");
+            warn?.Invoke(
+                "the Raft log that was missing at an earlier start is back, so this node is a full member again"
+            );
         }
     }
 }

@@ -87,7 +87,7 @@ internal sealed record SnapshotManifest(
         var maxCount = reader.Remaining / (BytesPerFile + 1);
         if (index < 1 || term < 1 || count < 1 || count > maxCount)
         {
-            throw new InvalidDataException($"a snapshot of {count} files at entry {index} of term {term}");
+            throw new InvalidDataException($"invalid snapshot manifest: {count} files at entry {index} of term {term}");
         }
 
         var files = ImmutableArray.CreateBuilder<SnapshotFile>((int)count);
@@ -99,7 +99,7 @@ internal sealed record SnapshotManifest(
             var file = new SnapshotFile(reader.ShortText(), reader.I64());
             if (file.Length < 0 || file.Length > remaining || !IsSafeFileName(file.Name) || !names.Add(file.Name))
             {
-                throw new InvalidDataException($"a snapshot with a file '{file.Name}' of {file.Length} bytes");
+                throw new InvalidDataException($"invalid snapshot manifest: file '{file.Name}' of {file.Length} bytes");
             }
 
             remaining -= file.Length;
@@ -116,7 +116,7 @@ internal sealed record SnapshotManifest(
                 files.MoveToImmutable(),
                 new ConfigurationAt(configurationIndex, configurationTerm, configuration)
             )
-            : throw new InvalidDataException($"{reader.Remaining} bytes follow a snapshot's manifest");
+            : throw new InvalidDataException($"invalid snapshot manifest: {reader.Remaining} trailing bytes");
     }
 
     /// <summary>Whether a name stays in its folder and is not one that this program uses there itself.</summary>

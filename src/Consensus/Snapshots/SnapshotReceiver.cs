@@ -43,7 +43,7 @@ internal sealed partial class SnapshotReceiver(
                     FrameKind.SnapshotBegin => Begin(body.Span),
                     FrameKind.SnapshotChunk => ReceiveChunk(Frame.ReadChunk(body)),
                     FrameKind.SnapshotInstall => await InstallAsync(body),
-                    _ => throw new InvalidDataException($"a {kind} frame on the connection for snapshots"),
+                    _ => throw new InvalidDataException($"unexpected {kind} frame on the snapshot connection"),
                 }
             );
         }
@@ -109,8 +109,8 @@ internal sealed partial class SnapshotReceiver(
 
         var why =
             $"its disk has no space for the snapshot: it has {space!.Free >> 20} MiB left, and needs "
-            + $"{(needed >> 20) + 1} MiB beside the old rows; give it more space, or stop it and start it with an "
-            + "empty data folder";
+            + $"{(needed >> 20) + 1} MiB in addition to its current data; give it more space, or stop it and "
+            + "start it with an empty data directory";
         // The leader keeps retrying, so log only the first time.
         if (!lacked)
         {
@@ -191,7 +191,7 @@ internal sealed partial class SnapshotReceiver(
 
     private DiskException Stop(DiskException failed)
     {
-        stop(LogFaults.CodeOf(failed), $"receiving a snapshot: {failed.Message}");
+        stop(LogFaults.CodeOf(failed), $"receiving a snapshot failed: {failed.Message}");
         return failed;
     }
 
@@ -205,7 +205,7 @@ internal sealed partial class SnapshotReceiver(
 
         if (folders.Incoming?.Manifest.Id != id)
         {
-            return "that snapshot was not begun here";
+            return "no transfer of that snapshot is in progress on this node";
         }
 
         return null;
@@ -241,21 +241,21 @@ internal sealed partial class SnapshotReceiver(
         [LoggerMessage(
             1211,
             LogLevel.Information,
-            "receives a snapshot at entry {Index}: {Bytes} bytes, of which {Received} are here"
+            "receiving a snapshot at entry {Index}: {Bytes} bytes, of which {Received} were already received"
         )]
         public static partial void Begun(ILogger logger, long index, long bytes, long received);
 
         [LoggerMessage(
             1212,
             LogLevel.Information,
-            "has {Percent} % of the snapshot at entry {Index}: {Received} of {Total} bytes"
+            "received {Percent} % of the snapshot at entry {Index}: {Received} of {Total} bytes"
         )]
         public static partial void Progress(ILogger logger, long index, int percent, long received, long total);
 
         [LoggerMessage(1213, LogLevel.Warning, "the snapshot at entry {Index} can't be used: {Reason}")]
         public static partial void Unfit(ILogger logger, long index, string reason);
 
-        [LoggerMessage(1214, LogLevel.Warning, "can't catch up: {Reason}")]
+        [LoggerMessage(1214, LogLevel.Warning, "this node can't catch up: {Reason}")]
         public static partial void NoRoom(ILogger logger, string reason);
     }
 }

@@ -163,7 +163,7 @@ internal sealed partial class SnapshotSender(
         }
         catch (OperationCanceledException)
         {
-            GiveUp(_maxPause, "this node no longer holds it");
+            GiveUp(_maxPause, "this node no longer retains the snapshot");
         }
         catch (Exception unexpected)
         {
@@ -228,7 +228,9 @@ internal sealed partial class SnapshotSender(
 
         if (reply.Response != SnapshotResponse.Installed)
         {
-            throw new SnapshotRejectedException($"{to.Id} responds {reply.Response} where it should have installed");
+            throw new SnapshotRejectedException(
+                $"{to.Id} responded {reply.Response} instead of installing the snapshot"
+            );
         }
 
         var took = time.GetElapsedTime(startedAt);
@@ -326,7 +328,7 @@ internal sealed partial class SnapshotSender(
         if (!hasFile || requested.Offset < 0 || requested.Offset > manifest.Files[requested.File].Length)
         {
             throw new SnapshotRejectedException(
-                $"{to.Id} wants byte {requested.Offset} of file {requested.File}, which the snapshot has not"
+                $"{to.Id} requested byte {requested.Offset} of file {requested.File}, which is not in the snapshot"
             );
         }
     }
@@ -346,7 +348,7 @@ internal sealed partial class SnapshotSender(
             var part = RandomAccess.Read(file, bytes[read..], offset + read);
             if (part == 0)
             {
-                throw new SnapshotRejectedException("a file of the copy became shorter");
+                throw new SnapshotRejectedException("a snapshot file was truncated during the transfer");
             }
 
             read += part;
@@ -360,13 +362,15 @@ internal sealed partial class SnapshotSender(
     {
         if (currentTerm() != term)
         {
-            throw new SnapshotRejectedException("this node no longer leads or feeds it");
+            throw new SnapshotRejectedException(
+                "this node is no longer the leader, or no longer replicates to that node"
+            );
         }
 
         var reply = await link.SendSnapshotAsync(frame, limit, token);
         return reply.Response != SnapshotResponse.Refused
             ? reply
-            : throw new SnapshotRejectedException($"{to.Id} rejects it: {reply.Reason}")
+            : throw new SnapshotRejectedException($"{to.Id} rejected the snapshot: {reply.Reason}")
             {
                 LacksSpace = reply.LacksSpace,
             };
@@ -393,18 +397,19 @@ internal sealed partial class SnapshotSender(
         [LoggerMessage(
             1201,
             LogLevel.Information,
-            "sends {Peer} a snapshot at entry {Index}: {Bytes} bytes in {Files} files, of which it has {Sent} bytes"
+            "sending {Peer} a snapshot at entry {Index}: {Bytes} bytes in {Files} files, of which it already has "
+                + "{Sent} bytes"
         )]
         public static partial void Begun(ILogger logger, string peer, long index, long bytes, int files, long sent);
 
         [LoggerMessage(
             1202,
             LogLevel.Information,
-            "{Peer} installed the snapshot at entry {Index}, {Milliseconds} ms after it started"
+            "{Peer} installed the snapshot at entry {Index}, {Milliseconds} ms after the transfer started"
         )]
         public static partial void Installed(ILogger logger, string peer, long index, long milliseconds);
 
-        [LoggerMessage(1203, LogLevel.Warning, "the snapshot for {Peer} broke off: {Reason}")]
+        [LoggerMessage(1203, LogLevel.Warning, "the snapshot transfer to {Peer} was interrupted: {Reason}")]
         public static partial void Broken(ILogger logger, string peer, string reason);
     }
 }

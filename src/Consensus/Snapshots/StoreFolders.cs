@@ -183,7 +183,7 @@ internal sealed partial class StoreFolders
     public void SwitchToReceived()
     {
         var received = Incoming;
-        Invariant.Holds(received is { IsComplete: true }, "only a whole snapshot takes the rows' place");
+        Invariant.Holds(received is { IsComplete: true }, "only a complete snapshot may replace the store");
         var position = received.Manifest.Position;
         UpdatePointer(pointer =>
             pointer with
@@ -247,7 +247,10 @@ internal sealed partial class StoreFolders
     /// <returns>Where they are now.</returns>
     public string SetAside(string log, LogMark? end = null)
     {
-        Invariant.Holds(Pointer.Phase == RebuildPhase.Clearing, "a log is set aside only when it is damaged");
+        Invariant.Holds(
+            Pointer.Phase == RebuildPhase.Clearing,
+            "a Raft log may be quarantined only when it is corrupt"
+        );
         var folder = Path.Combine(_data, AsideNameFor(Pointer.Folder));
         Aside.Add(log, folder, end);
         UpdatePointer(pointer => pointer with { Phase = RebuildPhase.CatchingUp });

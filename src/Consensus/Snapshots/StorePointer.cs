@@ -94,7 +94,12 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         return SmallFile.Read(disk, path) is not { } bytes
             ? First
             : Decode(bytes)
-                ?? throw new LogDamageException(path, 0, index: null, "it does not say which folder holds the rows");
+                ?? throw new LogDamageException(
+                    path,
+                    0,
+                    index: null,
+                    "it does not name the directory of the current store"
+                );
     }
 
     /// <summary>Replaces the pointer of a data folder, durably.</summary>

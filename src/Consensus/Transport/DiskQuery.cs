@@ -14,7 +14,7 @@ internal readonly record struct DiskQuery(DiskHealth Health, TimeSpan Waited)
         var health = reader.I64();
         return health is >= 0 and <= (long)DiskHealth.Stalled
             ? new DiskQuery((DiskHealth)health, TimeSpan.FromTicks(reader.I64()))
-            : throw new InvalidDataException($"a disk has no health {health}");
+            : throw new InvalidDataException($"unknown disk health value {health}");
     }
 }
 

@@ -93,7 +93,7 @@ internal static class ForwardingFrames
     public static ProposalBatch[] ReadPropose(ReadOnlyMemory<byte> body)
     {
         // Every node would apply a corrupt transaction, and every node would stop because of it.
-        var reader = Frame.ReadChecked(body.Span, "proposals were changed on their way");
+        var reader = Frame.ReadChecked(body.Span, "forwarded proposals were corrupted in transit");
         var batches = new ProposalBatch[reader.Count(minItemBytes: BatchHeadLength)];
         for (var at = 0; at < batches.Length; at++)
         {
@@ -142,7 +142,10 @@ internal static class ForwardingFrames
                 {
                     // Short transactions can read any number of large rows together, and a frame has a limit.
                     frame.SetLength(start);
-                    Write(writer, new Proposal.Unknown("its response did not fit beside those of other requests"));
+                    Write(
+                        writer,
+                        new Proposal.Unknown("the response was too large for the leader's batch of responses")
+                    );
                 }
             }
         }
@@ -176,7 +179,9 @@ internal static class ForwardingFrames
 
             if (count != batches[at].Transactions.Count)
             {
-                throw new InvalidDataException($"{count} responses to {batches[at].Transactions.Count} proposals");
+                throw new InvalidDataException(
+                    $"received {count} responses to {batches[at].Transactions.Count} proposals"
+                );
             }
 
             var batch = new Proposal[count];
@@ -233,7 +238,7 @@ internal static class ForwardingFrames
                 WriteBytes(writer, Encoding.UTF8.GetBytes(unknown.Why));
                 break;
             default:
-                throw new InvariantException($"no frame for {response}");
+                throw new InvariantException($"there is no frame encoding for the response {response}");
         }
     }
 
@@ -275,7 +280,7 @@ internal static class ForwardingFrames
             Response.Overloaded => new Proposal.Overloaded(),
             Response.TooNew => new Proposal.TooNew((int)reader.U32(), (int)reader.U32()),
             Response.Unknown => new Proposal.Unknown(Encoding.UTF8.GetString(reader.LongSlice())),
-            _ => throw new InvalidDataException($"there is no response {(byte)response} to a proposal"),
+            _ => throw new InvalidDataException($"unknown response code {(byte)response} for a forwarded proposal"),
         };
     }
 }

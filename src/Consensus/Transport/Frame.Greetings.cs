@@ -93,7 +93,7 @@ internal static partial class Frame
         var reader = SpanReader.OfUntrusted(body);
         if (reader.U32() != Magic)
         {
-            throw new InvalidDataException("the caller is not a node of this product");
+            throw new InvalidDataException("the caller is not a RaftCluster node");
         }
 
         var highest = reader.U16();

@@ -133,7 +133,7 @@ internal static partial class Frame
         var kind = reader.I64();
         return kind is >= 0 and <= (long)VoteKind.HandedOver
             ? new VoteRequest((VoteKind)kind, reader.I64(), reader.I64(), reader.I64())
-            : throw new InvalidDataException($"there is no vote of kind {kind}");
+            : throw new InvalidDataException($"unknown kind of vote request: {kind}");
     }
 
     public static byte[] VoteReply(in VoteReply reply) => Numbers(FrameKind.VoteReply, reply.Term, reply.Response);
@@ -297,7 +297,7 @@ internal static partial class Frame
     /// <summary>Reads a chunk; its bytes are a slice of <paramref name="body"/>.</summary>
     public static SnapshotChunk ReadChunk(ReadOnlyMemory<byte> body)
     {
-        var reader = ReadChecked(body.Span, "a snapshot's chunk was changed on its way");
+        var reader = ReadChecked(body.Span, "a snapshot chunk was corrupted in transit");
         return new SnapshotChunk(
             Term: reader.I64(),
             Id: new UInt128(reader.U64BigEndian(), reader.U64BigEndian()),
@@ -363,7 +363,7 @@ internal static partial class Frame
         var length = BinaryPrimitives.ReadInt32LittleEndian(head) - 1;
         return length is >= 0 and <= MaximumLength
             ? length
-            : throw new InvalidDataException($"a frame of {length} bytes, of at most {MaximumLength}");
+            : throw new InvalidDataException($"invalid frame length of {length} bytes; the maximum is {MaximumLength}");
     }
 
     /// <summary>Writes the head of a frame that fills the span, and returns the writer of its body.</summary>

@@ -82,17 +82,17 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <summary>Asks a feeder to get a read index from the leader; null if it can't.</summary>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<ReadIndexReply?> RelayConfirmAsync(CancellationToken token) =>
-        throw new PeerUnavailableException("it feeds no read replicas");
+        throw new PeerUnavailableException("the peer does not support relaying the log to read replicas");
 
     /// <summary>Sends a feeder its order, and returns the replicas that are getting what they lack.</summary>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<string[]> FeedAsync(FeedOrder order, CancellationToken token) =>
-        throw new PeerUnavailableException("it feeds no read replicas");
+        throw new PeerUnavailableException("the peer does not support relaying the log to read replicas");
 
     /// <summary>Reports on this node's disk, and asks about the other's.</summary>
     /// <exception cref="PeerUnavailableException">There was no response, or the node is too old for one.</exception>
     ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
-        throw new PeerUnavailableException("it does not compare disks");
+        throw new PeerUnavailableException("the peer does not support disk health queries");
 
     /// <summary>Sends a frame of a snapshot: its beginning, a chunk, or the request to install it.</summary>
     /// <param name="limit">How long the other node may be silent.</param>

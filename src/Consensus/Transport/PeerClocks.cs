@@ -78,15 +78,15 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
         [LoggerMessage(
             1102,
             LogLevel.Warning,
-            "the clock of {Peer} is {Skew} ms ahead of the time that counts here; more than {Limit} ms is too much"
+            "the clock of {Peer} is {Skew} ms ahead of cluster time; the tolerated clock skew is {Limit} ms"
         )]
         public static partial void Skewed(ILogger logger, string peer, long skew, long limit);
 
         [LoggerMessage(
             1105,
             LogLevel.Error,
-            "this machine's clock is {Skew} ms {Side} the other nodes', and history "
-                + "goes by theirs: set the clock. If only one other node runs, its clock may be the wrong one"
+            "this machine's clock is {Skew} ms {Side} the other nodes' clocks, so revisions are timestamped with "
+                + "their time: correct this clock. If only one other node runs, its clock may be the wrong one"
         )]
         public static partial void Off(ILogger logger, long skew, string side);
 

@@ -194,7 +194,8 @@ internal sealed partial class PeerConnection(
             return new PeerUnavailableException($"{to.Id} could not respond: {lost.Message}");
         }
 
-        var reason = lost is OperationCanceledException ? $"not within {limit.TotalMilliseconds:0} ms" : lost.Message;
+        var reason =
+            lost is OperationCanceledException ? $"timed out after {limit.TotalMilliseconds:0} ms" : lost.Message;
         return new PeerUnavailableException($"{to.Id} at {to.Peer} did not respond: {reason}", lost);
     }
 

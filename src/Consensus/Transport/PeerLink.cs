@@ -212,7 +212,7 @@ internal sealed class PeerLink : IPeerLink
     public ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
         IsServed(_disks)
             ? _disks.CallAsync(query.ToFrame(), FrameKind.CompareDiskReply, DiskReply.Read, _callTimeout, token)
-            : throw new PeerUnavailableException($"{_to} does not compare disks");
+            : throw new PeerUnavailableException($"{_to} does not support disk health queries");
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(
         ReadOnlyMemory<byte> frame,

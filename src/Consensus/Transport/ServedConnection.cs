@@ -66,7 +66,9 @@ internal sealed class ServedConnection(ConnectionContext connection) : IAsyncDis
 
             if (read.IsCompleted)
             {
-                return isEmpty ? null : throw new InvalidDataException("the connection ended within a frame");
+                return isEmpty
+                    ? null
+                    : throw new InvalidDataException("the connection was closed in the middle of a frame");
             }
 
             // The frame is incomplete. Tell the other node at intervals that its bytes are arriving, so that it does

@@ -195,12 +195,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
         if (isOvertaken || AgeOf(_sync) >= limit * LimitsUntilReported)
         {
-            return Stalled("a sync of the log", _sync, isOvertaken);
+            return Stalled("an fsync of the Raft log", _sync, isOvertaken);
         }
 
         if (IsOvertaken(_entry, took => Max(limit * LimitsForAnEntry, took * Factor)))
         {
-            return Stalled("a write to the rows", _entry, isOvertaken: true);
+            return Stalled("a write to the store", _entry, isOvertaken: true);
         }
 
         // The newest sync must be that late, or a few slow ones before an idle time would be enough.
@@ -214,8 +214,8 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         var others = _view.Voters.Where(IsQuicker).Max(voter => _replies[voter].Reply.SyncTime);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"a sync takes {_view.SyncTime.TotalMilliseconds:0} ms, "
-                + $"and {others.TotalMilliseconds:0.#} ms on a majority of the voters"
+            $"an fsync takes {_view.SyncTime.TotalMilliseconds:0} ms, compared with {others.TotalMilliseconds:0.#} ms "
+                + $"on a majority of the voters"
         );
     }
 
@@ -224,7 +224,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
             DiskHealth.Stalled,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"its disk is stalled: {work} has not ended for {AgeOf(wait).TotalSeconds:0} s"
+                $"its disk is stalled: {work} has not completed after {AgeOf(wait).TotalSeconds:0} s"
             ),
             isOvertaken
         );

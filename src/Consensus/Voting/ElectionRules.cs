@@ -411,7 +411,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
     private string? Disqualification(in NodeView view) =>
         view.Disk switch
         {
-            _ when !view.Voters.Contains(self) => "has no vote",
+            _ when !view.Voters.Contains(self) => "is not a voter",
             _ when view.IsWithdrawn => "has a stalled disk",
             DiskState.Rebuilding => "is being rebuilt from the others",
             DiskState.New when KnowsClusterExists(view) => "is new, and has yet to catch up",

@@ -228,7 +228,7 @@ internal sealed class ApplyLoop(
         while (applied < committed && !_closed)
         {
             var entries = log.Read(applied + 1, committed, ReadBytes);
-            Invariant.Holds(entries.Count > 0, "what is committed and not applied is in the log");
+            Invariant.Holds(entries.Count > 0, "committed entries that are not applied yet must be in the log");
             for (var at = 0; at < entries.Count; at++)
             {
                 if (_closed || _runner != runner)
@@ -236,8 +236,8 @@ internal sealed class ApplyLoop(
                     return;
                 }
 
-                Invariant.Holds(entries[at].Index == applied + 1, "entries are applied in order, each once");
-                Invariant.Holds(entries[at].Index <= committed, "only committed entries are applied");
+                Invariant.Holds(entries[at].Index == applied + 1, "entries must be applied in order, exactly once");
+                Invariant.Holds(entries[at].Index <= committed, "only committed entries may be applied");
                 ApplyEntry(entries[at], runner);
                 applied = entries[at].Index;
             }

@@ -98,11 +98,9 @@ internal sealed class StateComparison(
         {
             stop(
                 ExitCode.Corrupt,
-                $"after entry {localState.Index} this node's rows have the state hash {localState.Hash}, "
-                    + $"and those of the leader {leader} "
-                    + $"{leaderState.Hash}: one of the two replicas is wrong, and this one stops; "
-                    + $"compare with a third node's "
-                    + "state hash, and start the wrong one with --rebuild"
+                $"after entry {localState.Index} this node's rows have the state hash {localState.Hash}, but those of "
+                    + $"the leader {leader} have {leaderState.Hash}: one of the two replicas is wrong, and this one "
+                    + "stops; compare with a third node's state hash, and start the wrong one with --rebuild"
             );
         }
     }

@@ -27,7 +27,7 @@ public abstract record Command(string Table)
             OperationResult.Written written => written.Version,
             OperationResult.Deleted deleted => deleted.Existed ? 1 : 0,
             OperationResult.RangeDeleted range => range.Count,
-            _ => throw new ExpectationException("a command's operation does not fail"),
+            _ => throw new ExpectationException("a single-operation command must not fail"),
         };
 
     /// <summary>Builds the outcome of a command from the number that <see cref="CountOf"/> describes.</summary>

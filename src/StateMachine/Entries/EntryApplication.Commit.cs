@@ -39,7 +39,10 @@ internal sealed partial class EntryApplication
         }
 
         // 3. Write the rows, the caches of system tables, and the range removal. The first change begins the revision.
-        Invariant.Holds(overlay.Revision == position.Revision + 1, "rows and the change log get the same revision");
+        Invariant.Holds(
+            overlay.Revision == position.Revision + 1,
+            "rows and the change log must get the same revision"
+        );
         var written = 0;
         foreach (var range in overlay.Cleared)
         {
@@ -131,7 +134,7 @@ internal sealed partial class EntryApplication
 
         // Find also selects the row that _rows.Write and _rows.Remove act on.
         var found = _rows.Find(row.Id.Table, row.Id.Key);
-        Invariant.Holds(found == row.Before, "nothing is written while a transaction is decided");
+        Invariant.Holds(found == row.Before, "a row must not change while a transaction is evaluated");
         if (row.Metadata.Exists)
         {
             Span<byte> contentType = stackalloc byte[FieldLimits.MaximumContentTypeLength];

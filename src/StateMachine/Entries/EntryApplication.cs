@@ -61,8 +61,8 @@ internal sealed partial class EntryApplication
         out Outcome[] outcomes
     )
     {
-        Invariant.Holds(index > before.Index, "entries arrive in the log's order, each once");
-        Invariant.Holds(term >= before.Term, "terms never go back");
+        Invariant.Holds(index > before.Index, "entries must arrive in log order, exactly once");
+        Invariant.Holds(term >= before.Term, "terms must not decrease");
         _leaseEvents.Clear();
         _accessChanges.Clear();
         var position = before with { Index = index, Term = term };

@@ -136,7 +136,7 @@ public static class EntryCodec
         ReadOnlySpan<byte> encodedTransaction
     )
     {
-        Expect.That(HasValidLength(encodedTransaction), "a transaction is as long as it says");
+        Expect.That(HasValidLength(encodedTransaction), "a transaction's length must match its length prefix");
         var writer = StartWithLengthPlaceholder();
         var inner = encodedTransaction[LengthPrefix..];
         inner = KindOf(encodedTransaction) == CommandKind.Later ? inner[LengthOfLater..] : inner;
@@ -149,10 +149,7 @@ public static class EntryCodec
             writer.U8(format);
         }
 
-        Expect.That(
-            (CommandKind)inner[0] != CommandKind.Enveloped,
-            "an envelope is around a transaction, not an envelope"
-        );
+        Expect.That((CommandKind)inner[0] != CommandKind.Enveloped, "transaction envelopes must not be nested");
         writer.U8((byte)CommandKind.Enveloped);
         TransactionEnvelope.Write(writer, key, fences);
         writer.Bytes(inner);
@@ -177,7 +174,7 @@ public static class EntryCodec
     {
         CheckKey(key);
         var typeLength = contentType is null ? 0 : Utf8.GetByteCount(contentType);
-        Expect.That(typeLength <= FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
+        Expect.That(typeLength <= FieldLimits.MaximumContentTypeLength, "a content type must be within its limit");
         var tailLength = checked(
             (int)(Length(when) + SpanWriter.LengthOfKey(key.Length) + 1 + typeLength + value.Length)
         );
@@ -218,18 +215,18 @@ public static class EntryCodec
     )
     {
         tags = stateVersion >= EntryFormats.OfAttemptTags ? tags : default;
-        Expect.That(time >= 0, "an entry's time is after 1970");
-        Expect.That(transactions.Length <= MaximumTransactions, "the transactions fit into one entry");
+        Expect.That(time >= 0, "an entry's time must not be before 1970");
+        Expect.That(transactions.Length <= MaximumTransactions, "the transactions must fit into one entry");
         var length = (long)HeaderLength + (tags.Length * AttemptTag.Length);
         var format = stateVersion >= EntryFormats.OfNewestStore ? (byte)stateVersion : PlainFormat;
         foreach (var transaction in transactions)
         {
-            Expect.That(HasValidLength(transaction.Span), "a transaction is as long as it says");
+            Expect.That(HasValidLength(transaction.Span), "a transaction's length must match its length prefix");
             format = Math.Max(format, FormatOf(transaction.Span));
             length += transaction.Length;
         }
 
-        Expect.That(length <= Array.MaxLength, "an entry fits into one array");
+        Expect.That(length <= Array.MaxLength, "an entry must fit into one array");
         var entry = GC.AllocateUninitializedArray<byte>((int)length);
         var writer = new SpanWriter(entry);
         writer.U8(format);
@@ -300,7 +297,7 @@ public static class EntryCodec
         var minFormat = reader.U8("oldest format");
         reader.Require(
             minFormat > EntryFormats.OfTransactions && minFormat <= format,
-            "what is of a later format does not fit into this one"
+            "the command's minimum format is invalid, or newer than the entry's format"
         );
         return (CommandKind)reader.U8("command kind");
     }
@@ -308,7 +305,7 @@ public static class EntryCodec
     internal static EntryHeader ReadHeader(scoped ref SpanReader reader)
     {
         var format = reader.U8("format");
-        reader.Require(format is >= 1 and <= Format, "format is unknown: a newer version wrote it, or it is damaged");
+        reader.Require(format is >= 1 and <= Format, "format is unknown: a newer version wrote it, or it is corrupt");
         var id = new RequestId(reader.U64BigEndian("request id"), reader.U64BigEndian("request id"));
         var time = reader.I64("time");
         reader.Require(time >= 0, "time is negative");
@@ -328,8 +325,11 @@ public static class EntryCodec
 
     private static byte[] EncodeDeleteRange(Command.DeleteRange range)
     {
-        Expect.That(range.Start.Length <= FieldLimits.MaximumBoundLength, "a range's start is within a key's limit");
-        Expect.That(range.End.Length <= FieldLimits.MaximumBoundLength, "a range's end is within a key's limit");
+        Expect.That(
+            range.Start.Length <= FieldLimits.MaximumBoundLength,
+            "a range's start must be within a key's limit"
+        );
+        Expect.That(range.End.Length <= FieldLimits.MaximumBoundLength, "a range's end must be within a key's limit");
         var tailLength = SpanWriter.LengthOfKey(range.Start.Length) + range.End.Length;
         var transaction = StartCommand(
             CommandKind.DeleteRange,
@@ -357,7 +357,10 @@ public static class EntryCodec
     )
     {
         var tableLength = Utf8.GetByteCount(table);
-        Expect.That(tableLength is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name is within its limits");
+        Expect.That(
+            tableLength is >= 1 and <= FieldLimits.MaximumTableLength,
+            "a table's name must be within its limits"
+        );
         // Older formats have no long keys, so such a command gets a "later" prefix.
         var isLong = maxKeyLength > FieldLimits.MaximumKeyLength;
         // The two single bytes are the kind and the length of the table's name.
@@ -385,13 +388,13 @@ public static class EntryCodec
         var revisions = Revisions(when);
         Expect.That(
             revisions.Length <= FieldLimits.MaximumRevisions,
-            "a precondition names no more revisions than its limit"
+            "a precondition must not list more revisions than the limit"
         );
         writer.U8((byte)when.Kind);
         writer.U8((byte)revisions.Length);
         foreach (var revision in revisions)
         {
-            Expect.That(revision >= 1, "a precondition's revisions begin at 1");
+            Expect.That(revision >= 1, "a precondition's revisions must be at least 1");
             writer.I64(revision);
         }
     }
@@ -405,7 +408,7 @@ public static class EntryCodec
         };
 
     private static void CheckKey(ReadOnlySpan<byte> key) =>
-        Expect.That(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key is within its limits");
+        Expect.That(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key must be within its limits");
 
     /// <summary>Starts a transaction with space for its length, which <see cref="WithLength"/> fills in.</summary>
     private static ByteWriter StartWithLengthPlaceholder()

@@ -143,8 +143,8 @@ public ref struct EntryReader
         var table = reader.ReadTableBytes();
         var start = reader.Key("start");
         var end = reader.Rest();
-        reader.Require(start.Length <= FieldLimits.MaximumBoundLength, "start is longer than a key");
-        reader.Require(end.Length <= FieldLimits.MaximumBoundLength, "end is longer than a key");
+        reader.Require(start.Length <= FieldLimits.MaximumBoundLength, "range start exceeds the maximum key length");
+        reader.Require(end.Length <= FieldLimits.MaximumBoundLength, "range end exceeds the maximum key length");
         return new TransactionView(
             CommandKind.DeleteRange,
             table,
@@ -163,14 +163,17 @@ public ref struct EntryReader
     }
 
     private static void RequireKey(scoped ref SpanReader reader, ReadOnlySpan<byte> key) =>
-        reader.Require(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "key is beyond its limits");
+        reader.Require(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "key length is out of range");
 
     private static PreconditionView ReadPrecondition(scoped ref SpanReader reader)
     {
         var kind = (PreconditionKind)reader.U8("precondition kind");
         var count = reader.U8("revision count");
         reader.Require(kind <= PreconditionKind.RevisionNotIn, "precondition kind is unknown");
-        reader.Require(count == 0 || kind >= PreconditionKind.RevisionIn, "this precondition names no revisions");
+        reader.Require(
+            count == 0 || kind >= PreconditionKind.RevisionIn,
+            "this kind of precondition must not list revisions"
+        );
         var when = new PreconditionView(kind, reader.Slice((uint)sizeof(long) * count, "revisions"));
         reader.Require(when.IsValid, "a revision is below 1");
         return when;

@@ -20,7 +20,10 @@ public static class Growth
     public static bool MayGrow(ReadOnlySpan<byte> transaction)
     {
         var view = EntryReader.ReadStandalone(transaction);
-        Expect.That(view.Envelope is null, "whether a transaction grows is asked before it gets an envelope");
+        Expect.That(
+            view.Envelope is null,
+            "a transaction's growth must be checked before it is wrapped in an envelope"
+        );
         return view.Kind == CommandKind.Put || OperationsOf(view).Any(Grows);
     }
 

@@ -32,9 +32,12 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
         );
         if (key is not null)
         {
-            Expect.That(key.Key.Length >= 1, "an idempotency key is within its limits");
-            Expect.That(key.KeepForMs >= 1 && key.KeepAtMost >= 1, "an outcome is kept");
-            writer.Text(key.Key, IdempotencyOptions.MaximumKeyLength, "an idempotency key is within its limits");
+            Expect.That(key.Key.Length >= 1, "an idempotency key must be within its limits");
+            Expect.That(
+                key.KeepForMs >= 1 && key.KeepAtMost >= 1,
+                "the retention time and count of idempotency keys must be positive"
+            );
+            writer.Text(key.Key, IdempotencyOptions.MaximumKeyLength, "an idempotency key must be within its limits");
             writer.Hash(key.RequestHash);
             writer.I64(key.KeepForMs);
             writer.U32((uint)key.KeepAtMost);
@@ -48,12 +51,15 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
             writer.U8(unchecked((byte)attempt.MarkerDelta));
         }
 
-        Expect.That(fences.Length <= MaximumFences, "a transaction's fences are within their limit");
+        Expect.That(fences.Length <= MaximumFences, "a transaction's fences must be within their limit");
         writer.U8((byte)fences.Length);
         foreach (var fence in fences)
         {
-            Expect.That(fence.Lock.Length >= 1 && fence.Number >= 1, "a fence is of a lock that was given");
-            writer.Text(fence.Lock, FieldLimits.MaximumKeyLength, "a lock's name is within its limits");
+            Expect.That(
+                fence.Lock.Length >= 1 && fence.Number >= 1,
+                "a fencing token must have a lock name and a positive number"
+            );
+            writer.Text(fence.Lock, FieldLimits.MaximumKeyLength, "a lock's name must be within its limits");
             writer.I64(fence.Number);
         }
     }
@@ -70,7 +76,7 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
         {
             var name = reader.Text(FieldLimits.MaximumKeyLength, "lock name");
             var number = reader.I64("fence");
-            reader.Require(name.Length >= 1 && number >= 1, "a fence is of no lock");
+            reader.Require(name.Length >= 1 && number >= 1, "a fencing token lacks a lock name or a positive number");
             fences.Add(new Fence(name, number));
         }
 
@@ -91,7 +97,10 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
         var keepFor = reader.I64("kept for");
         var keepAtMost = reader.U32("kept at most");
         reader.Require(key.Length >= 1, "idempotency key is empty");
-        reader.Require(keepFor >= 1 && keepAtMost is >= 1 and <= int.MaxValue, "an outcome is not kept");
+        reader.Require(
+            keepFor >= 1 && keepAtMost is >= 1 and <= int.MaxValue,
+            "the retention time or count of idempotency keys is out of range"
+        );
         return new IdempotencyOptions(key, hash, keepFor, (int)keepAtMost);
     }
 }

@@ -30,7 +30,7 @@ internal sealed record StoredOutcome(long Time, Hash128 RequestHash, Outcome Out
         var format = reader.U8("format");
         reader.Require(
             format is Format or SharedFormat,
-            "format is unknown: a newer version wrote it, or it is damaged"
+            "format is unknown: a newer version wrote it, or it is corrupt"
         );
         return new StoredOutcome(
             reader.I64("time"),

@@ -80,7 +80,7 @@ public static class IndexValue
 
     private static byte[] OfNumber(ReadOnlySpan<byte> json)
     {
-        Expect.That(DecimalText.TryParse(json, out var number), "a number in JSON is one");
+        Expect.That(DecimalText.TryParse(json, out var number), "a JSON number must be a valid decimal");
         if (number.Sign() == 0)
         {
             return [(byte)Tag.Zero];

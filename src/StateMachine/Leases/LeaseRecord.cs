@@ -56,7 +56,7 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     {
         Expect.That(
             long.TryParse(key, NumberStyles.None, NumberFormatInfo.InvariantInfo, out var id),
-            "a lease's key is its id"
+            "a lease's key must be its numeric id"
         );
         return id;
     }
@@ -112,16 +112,16 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
                         sharedId = reader.GetInt64();
                         break;
                     default:
-                        throw new ExpectationException($"a lease's row has no member {name}");
+                        throw new ExpectationException($"a lease's row has the unknown field {name}");
                 }
             }
         }
         catch (Exception failure) when (failure is JsonException or InvalidOperationException or FormatException)
         {
-            throw new ExpectationException($"a lease's row is JSON: {failure.Message}");
+            throw new ExpectationException($"a lease's row is not valid JSON: {failure.Message}");
         }
 
-        Expect.That(ttl > 0, "a lease's row says how long it lasts");
+        Expect.That(ttl > 0, "a lease's row must have a positive TTL");
         return new LeaseRecord(ttl, isImplicit, created, owner)
         {
             On = on,

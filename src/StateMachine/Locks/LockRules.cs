@@ -68,7 +68,7 @@ internal static class LockRules
     /// <returns>The length of the row in bytes; 0 if it is deleted.</returns>
     public static int Save(ITransactionRows rows, ReadOnlySpan<byte> key, LockRow row)
     {
-        Invariant.Holds(row.Holder is not null || row.Waiters.IsEmpty, "nobody waits for a lock that nobody holds");
+        Invariant.Holds(row.Holder is not null || row.Waiters.IsEmpty, "a lock without a holder must have no waiters");
         if (row is { Holder: null, Guards.IsEmpty: true })
         {
             rows.Delete(SystemTables.Locks, key);

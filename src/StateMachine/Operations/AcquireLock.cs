@@ -220,11 +220,15 @@ public abstract partial record Operation
                 return;
             }
 
-            writer.U16(guards.Length, "a lock's guards are within their limit");
+            writer.U16(guards.Length, "a lock's guards must be within their limit");
             foreach (var guard in guards)
             {
                 writer.WriteTable(guard.Table);
-                writer.Text(guard.Prefix, FieldLimits.MaximumKeyLength, "a guard's prefix is within a key's limit");
+                writer.Text(
+                    guard.Prefix,
+                    FieldLimits.MaximumKeyLength,
+                    "a guard's prefix must be within a key's limit"
+                );
             }
         }
 

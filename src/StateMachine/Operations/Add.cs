@@ -127,10 +127,14 @@ public abstract partial record Operation
                 writer.WriteColumn(Column);
             }
 
-            writer.ShortBytes(Amount.Span, MaxOperandLength, "an amount is within its limit");
+            writer.ShortBytes(Amount.Span, MaxOperandLength, "an amount must be within its limit");
             if (!Missing.IsEmpty)
             {
-                writer.ShortBytes(Missing.Span, MaxOperandLength, "what is missing is within its limit");
+                writer.ShortBytes(
+                    Missing.Span,
+                    MaxOperandLength,
+                    "the default for a missing value must be within its size limit"
+                );
             }
 
             if (TtlMs > 0)
@@ -292,7 +296,7 @@ public abstract partial record OperationResult
         internal override void Write(ByteWriter writer)
         {
             writer.U8((byte)ResultKind.Added);
-            writer.ShortBytes(Value.Span, ushort.MaxValue, "a sum is within its limit");
+            writer.ShortBytes(Value.Span, ushort.MaxValue, "a sum must be within its limit");
             writer.I64(Version);
         }
     }

@@ -41,7 +41,7 @@ public abstract partial record Operation
             var key = reader.ReadKey();
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var maxLength = reader.U32("longest value");
-            reader.Require(maxLength <= Transaction.MaximumComputedValueLength, "longest value is beyond its limit");
+            reader.Require(maxLength <= Transaction.MaximumComputedValueLength, "maximum value length is out of range");
             return new Append(
                 table,
                 key,
@@ -55,11 +55,15 @@ public abstract partial record Operation
         {
             Expect.That(
                 MaxLength is >= 0 and <= Transaction.MaximumComputedValueLength,
-                "the longest value is within its limit"
+                "the maximum value length must be within its limit"
             );
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
-            writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
+            writer.TinyText(
+                ContentType,
+                FieldLimits.MaximumContentTypeLength,
+                "a content type must be within its limit"
+            );
             writer.U32((uint)MaxLength);
             writer.LongBytes(Value.Span);
         }

@@ -49,12 +49,12 @@ internal static class ChoiceCodec
     {
         Expect.That(
             branch.Length <= Transaction.MaximumOperations,
-            "a transaction's operations are within their limit"
+            "a transaction's operations must be within their limit"
         );
         CheckLeases(branch);
         Expect.That(
             branch is [_] || !branch.Any(static operation => operation is Operation.Compact { Raises: true }),
-            "a transaction that raises the revision does nothing else"
+            "a transaction that raises the revision must do nothing else"
         );
         writer.U16(branch.Length, "operations");
         foreach (var operation in branch)
@@ -79,7 +79,10 @@ internal static class ChoiceCodec
                     ttl = put.Lease.TtlMs;
                 }
 
-                Expect.That(ttl == put.Lease.TtlMs, "all new leases of a transaction are one");
+                Expect.That(
+                    ttl == put.Lease.TtlMs,
+                    "all puts that create a lease in one transaction must have the same TTL"
+                );
             }
             else if (operation is Operation.GrantLease or Operation.AcquireLock)
             {
@@ -87,7 +90,7 @@ internal static class ChoiceCodec
             }
         }
 
-        Expect.That(newLeases <= 1, "a transaction makes at most one lease");
+        Expect.That(newLeases <= 1, "a transaction may create at most one lease");
     }
 
     private static ImmutableArray<Operation> ReadBranch(scoped ref SpanReader reader)
@@ -107,7 +110,7 @@ internal static class ChoiceCodec
     {
         Expect.That(
             condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual,
-            "a condition's comparison is known"
+            "a condition's comparison must be a known operator"
         );
         var flags = (condition.End is null ? 0 : RangeFlag) | (condition.Hides == ValueKinds.None ? 0 : HidesFlag);
         writer.U8((byte)((byte)condition.Subject | flags));
@@ -143,17 +146,20 @@ internal static class ChoiceCodec
                 writer.LongBytes(condition.Operand.Span);
                 break;
             case ConditionSubject.Amount:
-                Expect.That(DecimalText.TryParse(condition.Operand.Span, out _), "an amount is a number");
+                Expect.That(
+                    DecimalText.TryParse(condition.Operand.Span, out _),
+                    "a numeric condition's operand must be a number"
+                );
                 writer.LongBytes(condition.Operand.Span);
                 break;
             case ConditionSubject.Column or ConditionSubject.ColumnOr:
-                Expect.That(condition.Column is not null, "a condition on a column names it");
+                Expect.That(condition.Column is not null, "a column condition must name its column");
                 writer.WriteColumn(condition.Column);
                 writer.LongBytes(condition.Operand.Span);
                 // ColumnOr also has the value that a missing column counts as.
                 if (condition.Subject == ConditionSubject.ColumnOr)
                 {
-                    Expect.That(!condition.Missing.IsEmpty, "what a missing column counts as is stated");
+                    Expect.That(!condition.Missing.IsEmpty, "the default for a missing column must not be empty");
                     writer.LongBytes(condition.Missing.Span);
                 }
 
@@ -163,10 +169,13 @@ internal static class ChoiceCodec
                 Expect.That(
                     revisions.Length % sizeof(long) == 0
                         && revisions.Length / sizeof(long) <= FieldLimits.MaximumRevisions,
-                    "a condition names no more revisions than its limit"
+                    "a condition must not list more revisions than the limit"
                 );
                 // A list of revisions allows only Equal and NotEqual, which are the first two comparisons.
-                Expect.That(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
+                Expect.That(
+                    condition.Comparison <= Comparison.NotEqual,
+                    "a list of revisions can be compared only for equality"
+                );
                 writer.U8((byte)(revisions.Length / sizeof(long)));
                 writer.Bytes(revisions);
                 break;
@@ -209,7 +218,7 @@ internal static class ChoiceCodec
                 return Condition.OnValue(table, key, comparison, reader.LongBytes("operand"));
             case ConditionSubject.Amount:
                 var amount = reader.LongBytes("amount");
-                reader.Require(DecimalText.TryParse(amount, out _), "an amount is no number");
+                reader.Require(DecimalText.TryParse(amount, out _), "a numeric condition's operand is not a number");
                 return Condition.OnAmount(table, key, comparison, amount);
             case ConditionSubject.Column:
                 var column = reader.ReadColumn();
@@ -218,10 +227,13 @@ internal static class ChoiceCodec
                 var named = reader.ReadColumn();
                 var operand = reader.LongBytes("operand");
                 var missing = reader.LongBytes("what is missing");
-                reader.Require(missing.Length > 0, "what a missing column counts as is empty");
+                reader.Require(missing.Length > 0, "the default for a missing column is empty");
                 return Condition.OnColumn(table, key, named, comparison, operand, missing);
             case ConditionSubject.RevisionIn:
-                reader.Require(comparison <= Comparison.NotEqual, "several revisions have no order");
+                reader.Require(
+                    comparison <= Comparison.NotEqual,
+                    "a list of revisions can be compared only for equality"
+                );
                 var revisions = reader.Slice(8u * reader.U8("revision count"), "revisions").ToArray();
                 return new Condition(table, key, subject, comparison, revisions, Number: 0, Column: null);
             default:

@@ -108,7 +108,7 @@ public abstract partial record OperationResult
         {
             writer.U8((byte)ResultKind.Chosen);
             writer.Flag(Succeeded);
-            writer.U16(Results.Length, "a branch's results are within their limit");
+            writer.U16(Results.Length, "a branch's results must be within their limit");
             foreach (var inner in Results)
             {
                 inner.Write(writer);

@@ -49,7 +49,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Revision >= 1, "a revision that stays begins at 1");
+            Expect.That(Revision >= 1, "the compaction revision must be at least 1");
             writer.I64(Revision);
         }
 

@@ -44,7 +44,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Columns.Length <= TableIndex.MaxColumns, "an index's columns are within their limit");
+            Expect.That(Columns.Length <= TableIndex.MaxColumns, "an index's columns must be within their limit");
             writer.WriteTable(Table);
             writer.WriteTable(Name);
             writer.U8((byte)Columns.Length);

@@ -41,7 +41,7 @@ public abstract partial record Operation
         internal static DeleteRange ReadWithParts(scoped ref SpanReader reader)
         {
             var delete = Read(ref reader);
-            reader.Require(!SystemTables.IsSystem(delete.Table), "a system table is cleared");
+            reader.Require(!SystemTables.IsSystem(delete.Table), "a system table must not be cleared");
             var parts = new LargePart[reader.U8("part count")];
             for (var at = 0; at < parts.Length; at++)
             {

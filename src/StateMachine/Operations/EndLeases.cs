@@ -51,10 +51,13 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Term >= 0, "a term is none or one");
+            Expect.That(Term >= 0, "a term must not be negative");
             writer.I64(Term);
             writer.U32((uint)Ids.Length);
-            Expect.That(Created.IsEmpty || Created.Length == Ids.Length, "each lease that ends was made");
+            Expect.That(
+                Created.IsEmpty || Created.Length == Ids.Length,
+                "each lease to end must have a creation revision"
+            );
             foreach (var number in Ids.AddRange(Created))
             {
                 writer.I64(number);

@@ -48,7 +48,7 @@ public abstract partial record Operation
         {
             writer.WriteTable(Table);
             writer.WriteNumbers(Index, ReadAt);
-            writer.U16(Entries.Length, "the entries of a step are within their limit");
+            writer.U16(Entries.Length, "the entries of a step must be within their limit");
             foreach (var (key, row) in Entries)
             {
                 writer.WriteKey(key.Span);

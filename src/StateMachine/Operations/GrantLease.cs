@@ -64,13 +64,13 @@ public abstract partial record Operation
             if (IsExtended)
             {
                 writer.Flag(IsLarge);
-                Expect.That(Id >= 0, "a lease's id is chosen or not");
+                Expect.That(Id >= 0, "a lease id must not be negative");
                 writer.I64(Id);
-                Expect.That(On.Length <= MaxScopes, "a lease's scopes are within their limit");
+                Expect.That(On.Length <= MaxScopes, "a lease's scopes must be within their limit");
                 writer.U8((byte)On.Length);
                 foreach (var scope in On)
                 {
-                    writer.Text(scope, MaxScopeLength, "a scope is within its limit");
+                    writer.Text(scope, MaxScopeLength, "a scope must be within its limit");
                 }
             }
         }

@@ -50,7 +50,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Lease >= 0 && Version is >= 0 and <= HighestVersion, "lease and version are in range");
+            Expect.That(Lease >= 0 && Version is >= 0 and <= HighestVersion, "lease and version must be in range");
             writer.Flag(BeginsRevision);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);

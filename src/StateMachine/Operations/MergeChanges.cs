@@ -44,7 +44,7 @@ public abstract partial record Operation
 
         // It creates several revisions, so EntryApplication applies it instead.
         internal override OperationResult? Evaluate(in OperationContext context) =>
-            throw new InvariantException("changes of a site stand first in their transaction");
+            throw new InvariantException("changes from another site must come first in their transaction");
 
         private protected override string Details() =>
             string.Create(NumberFormatInfo.InvariantInfo, $"of {Sender:x16} ({Changes.Length} bytes)");

@@ -48,25 +48,35 @@ public abstract partial record Operation
             var keyIsRevision = reader.Flag("flags");
             var table = reader.ReadTable();
             var key = reader.ReadKey(minLength: 0);
-            reader.Require((key.Length == 0) == keyIsRevision, "a key is given or the revision");
+            reader.Require(
+                (key.Length == 0) == keyIsRevision,
+                "a put must either have a key or use its revision as the key"
+            );
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var lease = new LeaseChoice(reader.I64("lease id"), reader.I64("lease time"));
             // A put names an existing lease (Id), a new one (TtlMs), or none, but never both.
             reader.Require(
                 lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
-                "the lease is neither there nor new"
+                "lease id or TTL is negative, or both are set"
             );
             return new Put(table, key, reader.LongMemory("value"), Names.OrNull(contentType), lease, keyIsRevision);
         }
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 }, "a lease is there or new");
-            Expect.That(!KeyIsRevision || Key.IsEmpty, "a key that is the revision is not given");
+            Expect.That(
+                Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
+                "a put may have a lease id or a TTL, but not both, and neither may be negative"
+            );
+            Expect.That(!KeyIsRevision || Key.IsEmpty, "a put that uses its revision as the key must not have a key");
             writer.Flag(KeyIsRevision);
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span, minLength: KeyIsRevision ? 0 : 1);
-            writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
+            writer.TinyText(
+                ContentType,
+                FieldLimits.MaximumContentTypeLength,
+                "a content type must be within its limit"
+            );
             writer.I64(Lease.Id);
             writer.I64(Lease.TtlMs);
             writer.LongBytes(Value.Span);

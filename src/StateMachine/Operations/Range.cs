@@ -58,7 +58,7 @@ public abstract partial record Operation
             var limit = isLong ? reader.U32("limit") : reader.U16("limit");
             reader.Require(
                 isLong ? limit is > MaximumLimit and <= int.MaxValue : limit is >= 1 and <= MaximumLimit,
-                "limit is beyond its limits"
+                "limit is out of range"
             );
             return new Range(
                 table,
@@ -73,7 +73,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Limit >= 1, "a range's limit is within its limits");
+            Expect.That(Limit >= 1, "a range's limit must be at least 1");
             writer.WriteFlags(KeysOnly, CountOnly, Descending);
             writer.WriteTable(Table);
             writer.WriteKey(Start.Span, minLength: 0);
@@ -184,7 +184,7 @@ public abstract partial record OperationResult
             else
             {
                 writer.U8((byte)ResultKind.Ranged);
-                writer.U16(Rows.Length, "a range's rows are within its limit");
+                writer.U16(Rows.Length, "a range's rows must be within its limit");
             }
 
             foreach (var row in Rows)

@@ -46,7 +46,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            Expect.That(Fence >= 0, "a fence is none or one");
+            Expect.That(Fence >= 0, "a fencing token must not be negative");
             writer.WriteFlags(Owner is not null, Force, DropGuard);
             writer.WriteLockName(Name);
             if (Owner is not null)

@@ -62,13 +62,13 @@ public abstract partial record Operation
 
             if (Lease is { } lease)
             {
-                Expect.That(lease >= 0, "a lease is none or one");
+                Expect.That(lease >= 0, "a lease id must not be negative");
                 writer.I64(lease);
             }
 
             if (TtlMs > 0)
             {
-                Expect.That(Lease == 0, "a lease is there or new");
+                Expect.That(Lease == 0, "a write with a TTL must have the lease id 0");
                 writer.I64(TtlMs);
             }
         }

@@ -53,7 +53,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            writer.Text(Name, FieldLimits.MaximumKeyLength, "a name is within its limits");
+            writer.Text(Name, FieldLimits.MaximumKeyLength, "a name must be within its limits");
             writer.U8((byte)Part);
             writer.I64(Term);
             writer.I64(Definition);

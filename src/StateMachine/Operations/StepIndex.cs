@@ -65,7 +65,7 @@ public abstract partial record Operation
         {
             writer.WriteTable(Table);
             writer.WriteNumbers(Index, StaleAt);
-            writer.U16(Keys.Length, "the keys of a step are within their limit");
+            writer.U16(Keys.Length, "the keys of a step must be within their limit");
             foreach (var key in Keys)
             {
                 writer.WriteKey(key.Span);

@@ -52,7 +52,7 @@ public abstract partial record Operation
         internal override void Write(ByteWriter writer)
         {
             writer.WriteNumbers(Lease, Created, Term);
-            writer.U16(Rows.Length, "the rows of a step are within their limit");
+            writer.U16(Rows.Length, "the rows of a step must be within their limit");
             foreach (var (table, key) in Rows)
             {
                 writer.WriteTable(table);

@@ -78,8 +78,8 @@ internal static class UploadCodec
             rejections,
             static (writer, rejection) =>
             {
-                writer.U16(rejection.Write, "a write's place is within its limit");
-                writer.U16(rejection.Row, "a row's place is within its limit");
+                writer.U16(rejection.Write, "a write's index must be within its limit");
+                writer.U16(rejection.Row, "a row's index must be within its limit");
                 writer.U8((byte)rejection.Kind);
                 WriteText(writer, rejection.Detail);
                 WriteList(writer, rejection.Columns, WriteText);
@@ -94,7 +94,7 @@ internal static class UploadCodec
         var write = reader.U16("write");
         var row = reader.U16("row");
         var kind = (RejectionKind)reader.U8("refusal");
-        reader.Require(Enum.IsDefined(kind), "refusal is unknown");
+        reader.Require(Enum.IsDefined(kind), "rejection kind is unknown");
         return new UploadRejection(write, row, kind, ReadText(ref reader), ReadList(ref reader, ReadText));
     }
 
@@ -151,7 +151,7 @@ internal static class UploadCodec
 
     private static void WriteRow(ByteWriter writer, UploadRow row)
     {
-        writer.U16(row.Table, "a table's place is within its limit");
+        writer.U16(row.Table, "a table's index must be within its limit");
         writer.WriteKey(row.Key.Span);
         writer.LongBytes(row.Base.Span);
         writer.LongBytes(row.Value.Span);
@@ -174,7 +174,7 @@ internal static class UploadCodec
 
     private static void WriteList<T>(ByteWriter writer, ImmutableArray<T> items, Action<ByteWriter, T> write)
     {
-        writer.U16(items.Length, "a list of an upload is within its limit");
+        writer.U16(items.Length, "a list of an upload must be within its limit");
         foreach (var item in items)
         {
             write(writer, item);

@@ -308,7 +308,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             return Compact(revision);
         }
 
-        Invariant.Holds(_touched.Count == 0, "a transaction that raises the revision does nothing else");
+        Invariant.Holds(_touched.Count == 0, "a transaction that raises the revision must do nothing else");
         // This transaction's revision is the one after the position's.
         position = position with
         {

@@ -22,16 +22,16 @@ internal sealed class RecordedApplication(IRowChanges rows)
         if (transaction.Revision != before.Revision + 1)
         {
             throw new HistoryMismatchException(
-                $"revision {transaction.Revision} does not follow on revision {before.Revision}"
+                $"revision {transaction.Revision} does not follow revision {before.Revision}"
             );
         }
 
         if (transaction.Index < before.Index || transaction.Term < before.Term || transaction.Time < before.Time)
         {
             throw new HistoryMismatchException(
-                $"revision {transaction.Revision} is of entry {transaction.Index}, "
-                    + $"term {transaction.Term}, and revision {before.Revision} "
-                    + $"before it of entry {before.Index}, term {before.Term}"
+                $"revision {transaction.Revision} is out of order: it belongs to entry {transaction.Index}, term "
+                    + $"{transaction.Term}, and revision {before.Revision} before it to entry {before.Index}, term "
+                    + $"{before.Term}"
             );
         }
 
@@ -46,7 +46,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
     /// </summary>
     public void BeginAfterGap(in AppliedPosition before, long revision)
     {
-        Expect.That(revision > before.Revision, "revisions never go back");
+        Expect.That(revision > before.Revision, "revisions must increase");
         Begin(before with { Revision = revision - 1 }, new(revision, before.Term, before.Index, before.Time));
         _changes.MarkRaised();
     }
@@ -138,8 +138,9 @@ internal sealed class RecordedApplication(IRowChanges rows)
         return found.Exists == (operation != ChangeOperation.Insert)
             ? found
             : throw new HistoryMismatchException(
-                $"revision {_transaction.Revision} has an {operation.ToString().ToLowerInvariant()} of a row of "
-                    + $"{Encoding.UTF8.GetString(row.Table)} that is {(found.Exists ? "" : "not ")}there"
+                $"revision {_transaction.Revision} contains the operation '{operation.ToString().ToLowerInvariant()}' "
+                    + $"on a row of table {Encoding.UTF8.GetString(row.Table)} that "
+                    + $"{(found.Exists ? "already exists" : "does not exist")}"
             );
     }
 

@@ -37,7 +37,7 @@ public sealed class ReplicaEntry
     {
         Count++;
         _writer.U8((byte)kind);
-        _writer.ShortBytes(key, ushort.MaxValue, "a key is within its limit");
+        _writer.ShortBytes(key, ushort.MaxValue, "a key must be within its limit");
         if (HasValue(kind))
         {
             _writer.LongBytes(value);
@@ -50,8 +50,8 @@ public sealed class ReplicaEntry
     /// <exception cref="ExpectationException">The entry is damaged, or in an unknown format.</exception>
     public static void Read(ReadOnlySpan<byte> entry, ReplicaChangeReader each)
     {
-        var reader = new SpanReader(entry, "entry of the copies' log");
-        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        var reader = new SpanReader(entry, "log entry of a leaderless replica");
+        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is corrupt");
         while (!reader.AtEnd)
         {
             var kind = (ReplicaChangeKind)reader.U8("kind");

@@ -83,14 +83,14 @@ public static partial class ReplicaRecord
         }
 
         writer.U8(Several);
-        writer.U16(row.Seen.Origins.Length, "a row was written by no more origins than its limit");
+        writer.U16(row.Seen.Origins.Length, "a row must not have more writers (origins) than the limit");
         foreach (var (origin, number) in row.Seen.Origins)
         {
             writer.I64((long)origin);
             writer.I64(number);
         }
 
-        writer.U16(row.Versions.Length, "a row has no more versions than its limit");
+        writer.U16(row.Versions.Length, "a row must not have more versions than the limit");
         foreach (var version in row.Versions)
         {
             var bytes = new byte[VersionHeadLength + version.Content.Length];
@@ -227,7 +227,7 @@ public static partial class ReplicaRecord
 
     private static byte ReadKind(scoped ref SpanReader reader)
     {
-        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is corrupt");
         var kind = reader.U8("kind");
         reader.Require(kind is One or Several or Merged or Branched, "kind is unknown");
         return kind;
@@ -247,7 +247,7 @@ public static partial class ReplicaRecord
         var flags = reader.U8("flags");
         reader.Require(flags <= Deleted, "flags are unknown");
         var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
-        reader.Require(stamp.Time > 0, "a version has a time");
+        reader.Require(stamp.Time > 0, "a version's timestamp must be positive");
         return new RowVersion(stamp, flags == Deleted, bytes[reader.Offset..]);
     }
 }

@@ -106,7 +106,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
     public static ReplicaValue Read(ReadOnlyMemory<byte> content)
     {
         var span = content.Span;
-        Expect.That(IsReadable(span), "a version of a leaderless row has a head");
+        Expect.That(IsReadable(span), "a version of a leaderless row must have a valid header");
         if (span[0] == Headless)
         {
             return new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, content);

@@ -98,7 +98,7 @@ public static class EndedOrigins
         var seen = record.Versions.Seen.Where(write => !ended.Has(write));
         Invariant.Holds(
             record.Versions.Versions.All(version => seen.Has(version.Stamp)),
-            "a fold keeps the origins of a row's versions"
+            "pruning a version vector must keep the origins of the row's versions"
         );
         return record with { Versions = RowVersions.Of(seen, record.Versions.Versions) };
     }

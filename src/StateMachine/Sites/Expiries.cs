@@ -210,11 +210,11 @@ public sealed class Expiries
         {
             var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
             var expiry = new Expiry(reader.I64("deadline"), reader.I64("time to live"), reader.I64("lease"));
-            reader.Require(expiry.Deadline is > 0 and <= Expiry.MaxDeadline, "a deadline is no time");
+            reader.Require(expiry.Deadline is > 0 and <= Expiry.MaxDeadline, "an expiry time is out of range");
             // A longer TTL would mean a renewal before 1970.
             reader.Require(
                 expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / Expiry.MicrosPerMs && expiry.SharedId > 0,
-                "a deadline has no lease"
+                "an expiry has an invalid TTL or lease id"
             );
             result = result.With(stamp, expiry);
         }
@@ -225,7 +225,7 @@ public sealed class Expiries
     internal void Write(ByteWriter writer)
     {
         // The text is the message of the invariant that fails if the count does not fit.
-        writer.U16(_byStamp.Count, "a row has no more versions than its limit");
+        writer.U16(_byStamp.Count, "a row must not have more versions than the limit");
         foreach (var (stamp, expiry) in _byStamp)
         {
             writer.WriteNumbers(stamp.Time, (long)stamp.Origin, expiry.Deadline, expiry.TtlMs, expiry.SharedId);

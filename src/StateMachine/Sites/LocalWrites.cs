@@ -177,7 +177,7 @@ internal static class LocalWrites
         var latest = SharedRows.LatestTimeIn(before.Seen);
         Invariant.Holds(
             time > latest || latest == long.MaxValue,
-            "a write is later than all that its site has seen of the row"
+            "a write's timestamp must be later than all that its site has seen for the row"
         );
 #if CHAOS
         stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;

@@ -36,7 +36,8 @@ internal static class OriginLimit
             return null;
         }
 
-        return $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} has reached the limit of {limit} origins, "
-            + "so after a restart this site writes it only once it has heard all other sites; nothing changed";
+        return $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} has reached the limit of {limit} origins "
+            + "(writer ids), so after a restart this site can write it only after it has caught up with all "
+            + "other sites; nothing changed";
     }
 }

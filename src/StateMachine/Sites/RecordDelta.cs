@@ -62,7 +62,11 @@ public sealed class RecordDelta
         var staying = BranchesOf(record).ConvertAll(static branch => branch.Stamp);
         var source = candidates.MaxBy(branch => (staying.Contains(branch.Stamp), branch.Stamp)).Bytes.Span;
         var writer = new ByteWriter();
-        writer.ShortBytes(SharedRecord.KeyOf(record).Span, FieldLimits.MaximumKeyLength, "a key is within its limits");
+        writer.ShortBytes(
+            SharedRecord.KeyOf(record).Span,
+            FieldLimits.MaximumKeyLength,
+            "a key must be within its limits"
+        );
         writer.I64((long)XxHash3.HashToUInt64(source));
         writer.I64((long)XxHash3.HashToUInt64(record.Span));
         writer.U32((uint)record.Length);

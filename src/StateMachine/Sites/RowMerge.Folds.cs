@@ -41,7 +41,7 @@ internal readonly partial struct RowMerge
         };
         Invariant.Holds(
             SharedRows.LatestTimeIn(folded.Versions.Seen) == SharedRows.LatestTimeIn(record.Versions.Seen),
-            "a fold keeps the time that a row's next write must follow"
+            "pruning a version vector must keep the row's latest timestamp"
         );
         rows.Put(SystemTables.Versions, recordKey, contentType: null, folded.ToStored());
         table.Forget(rows, shared, ended);

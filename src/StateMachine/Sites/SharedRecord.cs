@@ -106,7 +106,7 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
             writer.U8(FormatWithAgreed);
             writer.I64((long)Sender);
             Expiries.Write(writer);
-            writer.U16(Agreed.Length, "a row has no more versions than its limit");
+            writer.U16(Agreed.Length, "a row must not have more versions than the limit");
             foreach (var stamp in Agreed)
             {
                 writer.I64(stamp.Time);
@@ -129,7 +129,7 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
             writer.U8(PlainFormat);
         }
 
-        writer.ShortBytes(Key.Span, FieldLimits.MaximumKeyLength, "a key is within its limits");
+        writer.ShortBytes(Key.Span, FieldLimits.MaximumKeyLength, "a key must be within its limits");
         ReplicaRecord.Write(writer, Versions);
         return writer.End();
     }

@@ -153,7 +153,7 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>Moves to the next change of the current transaction; false after the last.</summary>
     public bool NextChange()
     {
-        Expect.That(Revision > 0, "the iterator is positioned on a transaction");
+        Expect.That(Revision > 0, "the iterator must be positioned on a transaction");
 
         // Inside a cleared range, return its next row. After its last one, continue with the change behind the range.
         if (_rowsOfRange is not null)
@@ -192,7 +192,7 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>Goes back before the current transaction's first change.</summary>
     public void Rewind()
     {
-        Expect.That(Revision > 0, "the iterator is positioned on a transaction");
+        Expect.That(Revision > 0, "the iterator must be positioned on a transaction");
         CloseRange();
         _nextOffset = ChangeList.HeaderLength;
     }
@@ -212,7 +212,7 @@ internal sealed class ChangeIterator : IChangeIterator
             : ReadCurrent(_previousRevision, out _);
         Expect.That(
             row is not null || Revision <= _view.Floor,
-            "a version that a change superseded is kept as long as the change"
+            "a version that a change superseded must be kept as long as the change"
         );
         return row;
     }
@@ -243,7 +243,7 @@ internal sealed class ChangeIterator : IChangeIterator
             ?? (_history.FindWritten(StoredKey, current, Revision) ? ReadFromHistory() : null);
         Expect.That(
             row is not null || Revision <= _view.Floor,
-            "a version that a change wrote is kept as long as the change"
+            "a version that a change wrote must be kept as long as the change"
         );
         return row;
     }

@@ -61,7 +61,7 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         _cursor = view.OpenCursor(Family.Changes, from: key, to: []);
         Expect.That(
             _cursor.First() && new ChangeReader(_cursor.Value).Count == 0,
-            "the change log has every revision that was not skipped"
+            "the change log must have every revision that was not skipped"
         );
         return BinaryPrimitives.ReadInt64BigEndian(_cursor.Key);
     }

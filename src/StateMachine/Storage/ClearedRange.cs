@@ -45,13 +45,13 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
         var format = reader.U8("format");
         reader.Require(
             format is Format or FormatWithNumber,
-            "format is unknown: a newer version wrote it, or it is damaged"
+            "format is unknown: a newer version wrote it, or it is corrupt"
         );
         var from = reader.Key("from").ToArray();
         var to = reader.Key("to").ToArray();
         var next = reader.Key("next").ToArray();
         var bytes = reader.I64("bytes");
-        reader.Require(reader.AtEnd, "bytes follow");
+        reader.Require(reader.AtEnd, "unexpected trailing bytes");
         return new ClearedRange(MetaRecords.RevisionOfCleared(key), from, to, next, bytes)
         {
             Number = format == Format ? default : key[^1],

@@ -94,7 +94,7 @@ internal sealed record CountRun(long Start, long End)
         for (; end > 0; end = cover[^1].Start)
         {
             var isThere = runs.AtOrAfter(NameOf(RunPrefix, end)) && SpanOf(runs.Key).End == end;
-            Expect.That(isThere, "the count index has a run before each of its runs");
+            Expect.That(isThere, "the count index must have no gap between its runs");
             cover.Add(Read(runs.Key, runs.Value));
         }
 
@@ -129,7 +129,7 @@ internal sealed record CountRun(long Start, long End)
     {
         var (start, end) = SpanOf(key);
         var reader = new SpanReader(record, "run of the count index");
-        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is corrupt");
         reader.Require(start < end, "it has no revision");
         var clears = new List<(byte[], byte[])>();
         var run = new CountRun(start, end)

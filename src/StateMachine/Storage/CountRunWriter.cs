@@ -42,7 +42,7 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
             return;
         }
 
-        Expect.That(delta is 1 or -1, "a key is added and removed in turns");
+        Expect.That(delta is 1 or -1, "insertions and deletions of a key must alternate");
         if (_block.WrittenCount == 0)
         {
             BinaryPrimitives.WriteInt64LittleEndian(_block.GetSpan(sizeof(long)), _sum);

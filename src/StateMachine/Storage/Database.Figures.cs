@@ -72,7 +72,7 @@ internal sealed partial class Database
     private static long NumberIn(string text, string name)
     {
         var start = text.IndexOf(name + ":", StringComparison.Ordinal);
-        Expect.That(start >= 0, "RocksDB counts its stalls");
+        Expect.That(start >= 0, "RocksDB's statistics must include write stalls");
         var rest = text.AsSpan(start + name.Length + 1).TrimStart();
         var end = rest.IndexOfAnyExceptInRange('0', '9');
         return long.Parse(end < 0 ? rest : rest[..end], NumberStyles.None, CultureInfo.InvariantCulture);

@@ -400,7 +400,7 @@ internal sealed unsafe partial class Database
                 throw new StorageException(
                     folder,
                     StorageFault.NewerFormat,
-                    $"it has a column family '{name}' that a newer version made"
+                    $"it has a column family '{name}' that a newer version created"
                 );
             }
 

@@ -177,9 +177,9 @@ internal sealed class EntryJournal : IDisposable
     private ReadOnlySpan<byte> Read(ref byte[] buffer, long offset)
     {
         Span<byte> header = stackalloc byte[HeaderLength];
-        Require(_database, _file.TryRead(header, offset), "is cut short");
+        Require(_database, _file.TryRead(header, offset), "is truncated");
         var length = BinaryPrimitives.ReadInt32LittleEndian(header);
-        Require(_database, length > 0 && length <= _file.Length - offset - HeaderLength, "is cut short");
+        Require(_database, length > 0 && length <= _file.Length - offset - HeaderLength, "is truncated");
 
         RowKey.EnsureCapacity(ref buffer, length);
         var step = buffer.AsSpan(0, length);
@@ -187,7 +187,7 @@ internal sealed class EntryJournal : IDisposable
         Require(
             _database,
             _file.TryRead(step, offset + HeaderLength) && XxHash3.HashToUInt64(step) == hash,
-            "is damaged"
+            "is corrupt"
         );
         return step;
     }

@@ -126,7 +126,10 @@ internal sealed class EntryRowIterator : IRowIterator
     private bool TryLoadPendingRow()
     {
         var rowKey = _pendingKeys[_pendingIndex].Span;
-        Invariant.Holds(_pending.TryGet(rowKey, out _pendingRow), "a listed row is pending");
+        Invariant.Holds(
+            _pending.TryGet(rowKey, out _pendingRow),
+            "a row that is listed as pending must be among the pending writes"
+        );
         return _pendingRow.Metadata.Exists && _cleared.RevisionOf(rowKey, _pendingRow.Metadata.Revision) == 0;
     }
 

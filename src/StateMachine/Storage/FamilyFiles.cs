@@ -41,6 +41,6 @@ internal readonly record struct FamilyFiles(long Bytes, long Entries, long Remov
             }
         }
 
-        throw new ExpectationException($"RocksDB says how many '{name}' its files have");
+        throw new ExpectationException($"RocksDB did not report the property '{name}' of its files");
     }
 }

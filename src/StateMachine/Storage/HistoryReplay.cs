@@ -194,9 +194,8 @@ public sealed class HistoryReplay : IDisposable
             throw new HistoryMismatchException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"it ends at revision {Position.Revision} with state hash {Position.StateHash}, "
-                        + $"and should at revision "
-                        + $"{position.Revision} with {position.StateHash}"
+                    $"it ends at revision {Position.Revision} with state hash {Position.StateHash}, but should end at "
+                        + $"revision {position.Revision} with {position.StateHash}"
                 )
             );
         }
@@ -206,7 +205,7 @@ public sealed class HistoryReplay : IDisposable
         if (Position.Index > position.Index || Position.Term > position.Term || Position.Time > position.Time)
         {
             throw new HistoryMismatchException(
-                $"it ends at entry {Position.Index}, and should at entry {position.Index}"
+                $"it ends at entry {Position.Index}, but should end at entry {position.Index}"
             );
         }
 

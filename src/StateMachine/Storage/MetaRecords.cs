@@ -88,7 +88,7 @@ internal static class MetaRecords
         var reader = new SpanReader(record, "table size");
         reader.Require(reader.U8("format") == Format, "format is unknown");
         var size = new TableSize(reader.I64("rows"), reader.I64("bytes"));
-        reader.Require(reader.AtEnd && size.Rows >= 0 && size.Bytes >= 0, "it is damaged");
+        reader.Require(reader.AtEnd && size.Rows >= 0 && size.Bytes >= 0, "it is corrupt");
         return size;
     }
 
@@ -135,7 +135,7 @@ internal static class MetaRecords
         var revision = reader.I64("revision");
         var time = reader.I64("time");
         var hash = Hash128.Read(reader.Slice(Hash128.Length, "state hash"));
-        reader.Require(reader.AtEnd, "bytes follow");
+        reader.Require(reader.AtEnd, "unexpected trailing bytes");
         return new AppliedPosition(index, term, revision, hash, time);
     }
 
@@ -154,7 +154,7 @@ internal static class MetaRecords
         reader.Require(reader.U8("format") == Format, "format is unknown");
         var count = reader.I64("count");
         var bytes = reader.I64("bytes");
-        reader.Require(reader.AtEnd && count >= 0 && bytes >= 0, "it is damaged");
+        reader.Require(reader.AtEnd && count >= 0 && bytes >= 0, "it is corrupt");
         return (count, bytes);
     }
 
@@ -171,7 +171,7 @@ internal static class MetaRecords
         var reader = new SpanReader(record, "compaction floor");
         reader.Require(reader.U8("format") == Format, "format is unknown");
         var floor = reader.I64("floor");
-        reader.Require(reader.AtEnd && floor >= 0, "it is damaged");
+        reader.Require(reader.AtEnd && floor >= 0, "it is corrupt");
         return floor;
     }
 }

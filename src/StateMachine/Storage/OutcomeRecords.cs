@@ -248,7 +248,10 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         using var cursor = new Cursor(_database, Family.Keys, snapshot: 0, _nextFrom, EndOfTimeIndex);
         for (var isValid = cursor.First(); isValid && _readAhead.Count < ReadAheadCount; isValid = cursor.Next())
         {
-            Invariant.Holds(cursor.Value.Length == 4, "a kept record's length is there");
+            Invariant.Holds(
+                cursor.Value.Length == 4,
+                "the index of idempotency records must contain each record's length"
+            );
             _readAhead.Enqueue(InfoOf(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
             // A key followed by a zero byte is the lowest key after it.
             _nextFrom = [.. cursor.Key, 0];

@@ -23,7 +23,7 @@ internal sealed class ReadView
     )
     {
         // The view holds a reference to the database, which keeps it open until the view is released.
-        Invariant.Holds(database.TryEnter(), "views are made of an open store");
+        Invariant.Holds(database.TryEnter(), "a read view requires an open store");
         Database = database;
         Position = position;
         Timelines = new Timelines(timelines ?? [], position.Revision);

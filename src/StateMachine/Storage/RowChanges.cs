@@ -159,7 +159,7 @@ internal sealed partial class RowChanges(
     /// <summary>Creates or replaces the row that was found last.</summary>
     public void Write(in RowMetadata after, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
-        Invariant.Holds(_found.IsSelected, "a row is looked up before it is written");
+        Invariant.Holds(_found.IsSelected, "a row must be looked up before it is written");
         var rowKey = _found.Key;
         var exists = _found.Metadata.Exists;
         var oldValueLength = exists ? RowRecord.Read(_found.Record).Value.Length : 0;
@@ -243,7 +243,7 @@ internal sealed partial class RowChanges(
         for (; iterator.Next(); count++)
         {
             var metadata = iterator.Metadata;
-            Invariant.Holds(metadata.Lease == 0, "rows on leases are removed one by one");
+            Invariant.Holds(metadata.Lease == 0, "rows on leases must be removed one by one");
             changes.AddDelete(metadata, table, iterator.Key);
             Remove(iterator.StoredKey, metadata, iterator.Record, revision);
         }
@@ -340,7 +340,7 @@ internal sealed partial class RowChanges(
 
     private void Remove(ReadOnlySpan<byte> rowKey, in RowMetadata metadata, ReadOnlySpan<byte> record, long revision)
     {
-        Invariant.Holds(metadata.Exists, "what is removed exists");
+        Invariant.Holds(metadata.Exists, "a row must exist to be removed");
         var size = TableSizes.Of(rowKey, record);
         OnTableChanged(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes), revision);
 

@@ -21,7 +21,7 @@ internal static class RowKey
     public static int WritePrefix(Span<byte> target, string table)
     {
         var length = Encoding.UTF8.GetByteCount(table);
-        Expect.That(length is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name is within its limits");
+        Expect.That(length is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name must be within its limits");
         target[0] = (byte)length;
         Encoding.UTF8.GetBytes(table, target[1..]);
         return 1 + length;
@@ -79,7 +79,7 @@ internal static class RowKey
     /// <summary>Turns a table's prefix into the first key after all of its keys.</summary>
     public static void MakeSuccessor(Span<byte> prefix)
     {
-        Expect.That(prefix[^1] < byte.MaxValue, "no UTF-8 ends in 0xFF");
+        Expect.That(prefix[^1] < byte.MaxValue, "a UTF-8 prefix must not end in 0xFF");
         prefix[^1]++;
     }
 

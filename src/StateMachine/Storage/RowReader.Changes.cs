@@ -16,7 +16,7 @@ internal sealed partial class RowReader
         ObjectDisposedException.ThrowIf(_disposed, this);
 
         // The floor is the oldest revision that can be read.
-        Expect.That(from.Revision >= view.Floor, "changes that are read have not been compacted");
+        Expect.That(from.Revision >= view.Floor, "the changes to read must not have been compacted");
         var iterator = new ChangeIterator(view, from) { Rows = this };
         (_iterators ??= []).Add(iterator);
         return iterator;

@@ -62,7 +62,7 @@ internal sealed partial class RowReader
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
         var key = cursor.Key[(1 + sizeof(long))..].ToArray();
         using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);
-        Expect.That(stored.Found, "each outcome in the index by time has a record");
+        Expect.That(stored.Found, "each entry in the time index of idempotency keys must have a record");
         return new StoredOutcomeRecord(time, key, stored.Bytes.ToArray());
     }
 }

@@ -265,7 +265,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     private void Check(long revision)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        Expect.That(revision <= view.Position.Revision, "a revision that is read is in the view");
-        Expect.That(revision >= view.Floor, "a revision that is read has not been compacted");
+        Expect.That(revision <= view.Position.Revision, "the revision to read must not be newer than the read view");
+        Expect.That(revision >= view.Floor, "the revision to read must not have been compacted");
     }
 }

@@ -83,11 +83,11 @@ internal readonly ref struct RowRecord
     {
         var reader = new SpanReader(record, "row record");
         var format = reader.U8("format");
-        reader.Require(format == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        reader.Require(format == Format, "format is unknown: a newer version wrote it, or it is corrupt");
         var flags = reader.U8("flags");
         reader.Require(
             flags is 0 or Tombstone or OnLease,
-            "flags are unknown: a newer version wrote it, or it is damaged"
+            "flags are unknown: a newer version wrote it, or it is corrupt"
         );
         var revision = reader.I64("revision");
         if (flags == Tombstone)
@@ -106,7 +106,7 @@ internal readonly ref struct RowRecord
     /// <summary>Reads only the revision, for a scan that skips most versions.</summary>
     public static long RevisionOf(ReadOnlySpan<byte> record)
     {
-        Expect.That(record.Length >= TombstoneLength && record[0] == Format, "a row record is of a known format");
+        Expect.That(record.Length >= TombstoneLength && record[0] == Format, "a row record must have a known format");
         // The revision follows the format and the flags.
         return BinaryPrimitives.ReadInt64LittleEndian(record[2..]);
     }

@@ -65,7 +65,7 @@ public sealed partial class RowStore : IStateMachine
         {
             database.ThrowOnBackgroundErrors();
             using var record = database.GetPersisted(Family.Meta, MetaRecords.AppliedKey);
-            Invariant.Holds(record.Found, "a store's position is on disk since it was made");
+            Invariant.Holds(record.Found, "a store's applied position must be on disk");
             return MetaRecords.ReadPosition(record.Bytes);
         });
 
@@ -336,7 +336,7 @@ public sealed partial class RowStore : IStateMachine
         if (next.Start.Index < before.Position.Index)
         {
             next.Dispose();
-            throw new InvariantException("a store is switched to a copy that is not behind it");
+            throw new InvariantException("a store must not be replaced by an older copy");
         }
 
         StoreInstance oldInstance;
@@ -473,7 +473,12 @@ public sealed partial class RowStore : IStateMachine
     {
         if (_broken is { } failure)
         {
-            throw new StorageException(failure.Folder, failure.Fault, "it failed before: " + failure.Reason, failure);
+            throw new StorageException(
+                failure.Folder,
+                failure.Fault,
+                "it is unusable after an earlier failure: " + failure.Reason,
+                failure
+            );
         }
     }
 }

@@ -56,7 +56,7 @@ internal sealed class SpilledBytes : MemoryManager<byte>
         }
 
         bytes = MemoryReturn.Allocate(_length);
-        Invariant.Holds(_file.TryRead(bytes, _offset), "a file keeps what was appended to it");
+        Invariant.Holds(_file.TryRead(bytes, _offset), "data that was appended to a temporary file must be readable");
         _loaded = new WeakReference<byte[]>(bytes);
         return bytes;
     }

@@ -23,12 +23,12 @@ internal static class StoreCheckpoint
     {
         if (Path.Exists(folder))
         {
-            throw CheckpointFailure(database, folder, StorageFault.Disk, "there is something already");
+            throw CheckpointFailure(database, folder, StorageFault.Disk, "that path already exists");
         }
 
         if (!Directory.Exists(Path.GetDirectoryName(folder)))
         {
-            throw CheckpointFailure(database, folder, StorageFault.Disk, "its parent folder is missing");
+            throw CheckpointFailure(database, folder, StorageFault.Disk, "its parent directory is missing");
         }
 
         try
@@ -152,14 +152,14 @@ internal static class StoreCheckpoint
         StorageFault fault,
         string why,
         Exception? cause = null
-    ) => new(database.Folder, fault, $"no copy of it was made in {folder}: {why}", cause);
+    ) => new(database.Folder, fault, $"could not create a checkpoint in {folder}: {why}", cause);
 
     // RocksDB's write-ahead log is off, but RocksDB still copies its empty files (*.log) into a checkpoint.
     private static void RemoveEmptyLogs(string folder)
     {
         foreach (var log in Directory.GetFiles(folder, "*.log"))
         {
-            Invariant.Holds(new FileInfo(log).Length == 0, "RocksDB's own log is off");
+            Invariant.Holds(new FileInfo(log).Length == 0, "RocksDB's own write-ahead log must be empty");
             File.Delete(log);
         }
     }

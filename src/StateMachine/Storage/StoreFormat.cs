@@ -67,7 +67,7 @@ internal static class StoreFormat
         ?? throw new StorageException(
             database.Folder,
             StorageFault.Corrupt,
-            "it holds no format: no store was made in it"
+            "it has no format number, so it was never initialized as a store"
         );
 
     /// <summary>Checks the format as <see cref="Check"/> does, and upgrades a store of format 1.</summary>
@@ -124,7 +124,11 @@ internal static class StoreFormat
     {
         if (!record.Found)
         {
-            throw new StorageException(database.Folder, StorageFault.Corrupt, "its position or floor is missing");
+            throw new StorageException(
+                database.Folder,
+                StorageFault.Corrupt,
+                "its applied position or compaction revision is missing"
+            );
         }
 
         try
@@ -155,7 +159,7 @@ internal static class StoreFormat
             return;
         }
 
-        Invariant.Holds(format == WithoutLeases, "every older format is upgraded");
+        Invariant.Holds(format == WithoutLeases, "every older store format must have an upgrade path");
         using var batch = new WriteBatch();
         database.Put(batch, Family.Meta, MetaRecords.FormatKey, [OfNewStore]);
         database.Write(batch);
@@ -182,7 +186,7 @@ internal static class StoreFormat
     {
         if (format.Length != 1 || format[0] == 0)
         {
-            throw new StorageException(folder, StorageFault.Corrupt, "its format number is damaged");
+            throw new StorageException(folder, StorageFault.Corrupt, "its format number is corrupt");
         }
 
         if (format[0] == Unfinished)
@@ -197,6 +201,6 @@ internal static class StoreFormat
         new(
             folder,
             StorageFault.NewerFormat,
-            $"its format is {format}, this version knows up to {Current}: a newer version wrote it"
+            $"its format is {format}, but this version supports up to {Current}: a newer version wrote it"
         );
 }

@@ -156,5 +156,9 @@ public static class StoreMerge
     }
 
     private static StorageException NoSoundCopy(Database target, Family family) =>
-        new(target.Folder, StorageFault.Corrupt, $"a part of the column family {family} is sound in no folder");
+        new(
+            target.Folder,
+            StorageFault.Corrupt,
+            $"a part of the column family {family} is corrupt in every data directory"
+        );
 }

@@ -39,7 +39,7 @@ public static unsafe class StoreProbe
             throw new StorageException(folder, StorageFault.Corrupt, "its file CURRENT is missing");
         }
 
-        return mayBeNew ? true : throw new StorageException(folder, StorageFault.Disk, "there is no such folder");
+        return mayBeNew ? true : throw new StorageException(folder, StorageFault.Disk, "the directory does not exist");
     }
 
     /// <summary>Throws unless the files of a store in use reach the entry that it has flushed.</summary>

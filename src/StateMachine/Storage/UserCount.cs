@@ -29,7 +29,7 @@ internal struct UserCount()
     public bool Leave()
     {
         var left = Interlocked.Decrement(ref _users);
-        Invariant.Holds(left >= 0, "a reference is released only after it was taken");
+        Invariant.Holds(left >= 0, "a reference must not be released more often than it was acquired");
         return left == 0;
     }
 }

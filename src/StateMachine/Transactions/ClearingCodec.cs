@@ -13,7 +13,7 @@ internal static class ClearingCodec
 {
     public static void Write(ByteWriter writer, Clearing clearing)
     {
-        Expect.That(clearing.Table[0] != '$', "system tables are not cleared");
+        Expect.That(clearing.Table[0] != '$', "a system table must not be cleared");
         writer.WriteTable(clearing.Table);
         writer.WriteKey(clearing.Range.Start.Span, minLength: 0);
         writer.WriteKey(clearing.Range.End.Span, minLength: 0);
@@ -27,12 +27,12 @@ internal static class ClearingCodec
     {
         var table = reader.ReadTable();
         // Require fails the decoding if its condition is false. Its text describes that defect.
-        reader.Require(table[0] != '$', "a system table is cleared");
+        reader.Require(table[0] != '$', "a system table must not be cleared");
         var range = new KeyRange(reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
         var known = new KnownSize(reader.I64("revision"), new TableSize(reader.I64("rows"), reader.I64("bytes")));
         reader.Require(
             known is { Revision: >= 0, Size: { Rows: >= 0, Bytes: >= 0 } },
-            "what the range held is negative"
+            "the cleared range has a negative count or size"
         );
         return new Clearing(TransactionCodec.Read(ref reader), table, range, known);
     }

@@ -131,7 +131,10 @@ internal static class ConditionEvaluation
     /// </summary>
     private static bool HasAmount(Condition condition, Row? row)
     {
-        Expect.That(DecimalText.TryParse(condition.Operand.Span, out var operand), "an amount is a number");
+        Expect.That(
+            DecimalText.TryParse(condition.Operand.Span, out var operand),
+            "a numeric condition's operand must be a number"
+        );
         return DecimalText.TryParse(row is null ? "0"u8 : row.Value.Span, out var found)
             ? Comparisons.Holds(found.CompareTo(operand), condition.Comparison)
             : condition.Comparison == Comparison.NotEqual;

@@ -70,7 +70,7 @@ public static class OutcomeCodec
                 writer.Message(failed.Detail);
                 break;
             case Outcome.Fenced fenced:
-                writer.Text(fenced.Lock, FieldLimits.MaximumKeyLength, "a lock's name is within its limits");
+                writer.Text(fenced.Lock, FieldLimits.MaximumKeyLength, "a lock's name must be within its limits");
                 writer.I64(fenced.Fence);
                 break;
         }
@@ -83,7 +83,7 @@ public static class OutcomeCodec
     public static Outcome Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new SpanReader(bytes, "outcome");
-        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is corrupt");
         var kind = (Kind)reader.U8("kind");
         var revision = reader.I64("revision");
         Outcome? outcome = kind switch
@@ -102,7 +102,7 @@ public static class OutcomeCodec
             _ => null,
         };
         reader.Require(outcome is not null, "kind is unknown");
-        reader.Require(reader.AtEnd, "bytes follow");
+        reader.Require(reader.AtEnd, "unexpected trailing bytes");
         return outcome;
     }
 

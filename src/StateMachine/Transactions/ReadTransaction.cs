@@ -27,7 +27,8 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
 
     /// <summary>The outcome, available after the last step.</summary>
     public Outcome Outcome =>
-        _outcome ?? throw new ExpectationException("a transaction has an outcome when its last step is done");
+        _outcome
+        ?? throw new ExpectationException("a transaction's outcome is not available before its last step is done");
 
     public long RowsScanned => _allowance.RowsScanned;
 
@@ -116,7 +117,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
             Operation.Get get => [Get(get)],
             Operation.Range { CountOnly: true } range => Count(range),
             Operation.Range range => Range(range),
-            _ => throw new ExpectationException($"{operation.GetType().Name} is no read"),
+            _ => throw new ExpectationException($"{operation.GetType().Name} is not a read operation"),
         };
 
     private OperationResult.Got Get(Operation.Get get)

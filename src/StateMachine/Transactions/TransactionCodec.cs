@@ -68,21 +68,21 @@ internal static class TransactionCodec
     {
         Expect.That(
             transaction.Requires.Length <= Transaction.MaximumRequirements,
-            "a transaction's requirements are within their limit"
+            "a transaction's requirements must be within their limit"
         );
         Expect.That(
             transaction.If.Length <= Transaction.MaximumOperations,
-            "a transaction's conditions are within their limit"
+            "a transaction's conditions must be within their limit"
         );
         Expect.That(
             transaction.Then.Length + transaction.Else.Length <= Transaction.MaximumOperations,
-            "a transaction's operations are within their limit"
+            "a transaction's operations must be within their limit"
         );
         writer.U16(transaction.Requires.Length, "requirements");
         foreach (var requirement in transaction.Requires)
         {
             writer.WriteTable(requirement.Table);
-            Expect.That(requirement.Revision >= 0, "a required revision is none or one");
+            Expect.That(requirement.Revision >= 0, "a required revision must not be negative");
             writer.I64(requirement.Revision);
         }
 

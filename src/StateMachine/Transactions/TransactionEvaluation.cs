@@ -80,7 +80,7 @@ internal static class TransactionEvaluation
                 inElse
             ),
             OperationFailure.Guarded guarded => Fenced(rows, revision, guarded.Lock),
-            _ => throw new InvariantException("an operation that did nothing says why"),
+            _ => throw new InvariantException("an operation without a result must report a reason"),
         };
 
     /// <summary>The rejection of a write that lacks a lock.</summary>

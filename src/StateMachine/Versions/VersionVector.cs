@@ -30,8 +30,11 @@ public sealed class VersionVector : IEquatable<VersionVector>
         var sorted = origins.ToImmutableArray().Sort(static (one, other) => one.Origin.CompareTo(other.Origin));
         for (var at = 0; at < sorted.Length; at++)
         {
-            Expect.That(sorted[at].Number > 0, "an origin numbers its writes from 1 on");
-            Expect.That(at == 0 || sorted[at].Origin != sorted[at - 1].Origin, "an origin is once in a version vector");
+            Expect.That(sorted[at].Number > 0, "the counters of a version vector must be at least 1");
+            Expect.That(
+                at == 0 || sorted[at].Origin != sorted[at - 1].Origin,
+                "an origin must occur only once in a version vector"
+            );
         }
 
         return sorted.IsEmpty ? Empty : new VersionVector(sorted);

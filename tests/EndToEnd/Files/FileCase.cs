@@ -222,7 +222,8 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
 
     // One intact node rebuilds the others only if they know that it has all entries of their old logs.
     private static bool GetsNoVotes(NodeProcess node) =>
-        node.Log.Errors.TakeLast(15).Count(line => line.Contains("stands for election", StringComparison.Ordinal)) >= 8;
+        node.Log.Errors.TakeLast(15).Count(line => line.Contains("starting an election", StringComparison.Ordinal))
+        >= 8;
 
     // The check "copies" also fails for a moment at each start, until the replica is open.
     private bool HasLostReplica(NodeProcess node) =>

@@ -74,7 +74,7 @@ public sealed class LostFileTests : ClusterTests
 
         File.Move(file, saved);
 
-        await Only.SaysAsync("scrubbing has found");
+        await Only.SaysAsync("(scrub) found");
         var rejected = await Only.Client.SendAsync(HttpMethod.Put, own, "{}");
         Assert.Equal(("too-few-copies", "not-applied"), (rejected.Code, rejected.Outcome));
         Assert.InRange((await Only.Client.SendAsync(HttpMethod.Put, other, "{}")).Status, 200, 201);
@@ -154,7 +154,7 @@ public sealed class LostFileTests : ClusterTests
             await rows.RequireAsync(Only);
         }
 
-        await Only.SaysAsync("scrubbing has found");
+        await Only.SaysAsync("(scrub) found");
         Assert.Equal("too-few-copies", (await Only.Client.PutAsync("new", "1")).Code);
     }
 

@@ -31,7 +31,7 @@ public sealed class SetBackTests
         await Eventually.HoldsAsync("n2 notices", () => cluster["n2"].Status.RebuildReason is not null);
 
         Assert.StartsWith(
-            "its folder is an old copy: n1 saw it",
+            "its data directory is an old copy: n1 saw it",
             cluster["n2"].Status.RebuildReason,
             StringComparison.Ordinal
         );

@@ -36,7 +36,7 @@ public sealed class StateComparisonTests
         Assert.Equal(ExitCode.Corrupt, code);
         Assert.Contains("after entry 1", why, StringComparison.Ordinal);
         Assert.Contains($"{(UInt128)11:x32}", why, StringComparison.Ordinal);
-        Assert.Contains($"leader n1 {(UInt128)12:x32}", why, StringComparison.Ordinal);
+        Assert.Contains($"leader n1 have {(UInt128)12:x32}", why, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -95,7 +95,7 @@ public sealed class LargeEntryTests : IDisposable
 
     [Theory]
     [InlineData(true, "is missing")]
-    [InlineData(false, "is damaged")]
+    [InlineData(false, "is corrupt")]
     public void A_partly_written_entry_without_its_journal_is_damage(bool isRemoved, string reason)
     {
         CrashAt(2, isFlushed: true);

@@ -126,16 +126,16 @@ public sealed class RowStoreCopyTests : IDisposable
         store.Do(Put("a"));
         Directory.CreateDirectory(Copy);
         File.WriteAllText(Path.Combine(Copy, "mine"), "");
-        Refused(store, Copy, "there is something already");
+        Refused(store, Copy, "that path already exists");
         Assert.Equal([Path.Combine(Copy, "mine")], Directory.GetFileSystemEntries(Copy));
-        Refused(store, Path.Combine(Copy, "mine"), "there is something already");
+        Refused(store, Path.Combine(Copy, "mine"), "that path already exists");
     }
 
     [Fact]
     public void A_missing_parent_is_rejected_and_not_made()
     {
         using var store = Open("store");
-        Refused(store, Path.Combine(Copy, "below"), "its parent folder is missing");
+        Refused(store, Path.Combine(Copy, "below"), "its parent directory is missing");
         Assert.False(Path.Exists(Copy));
     }
 
@@ -164,7 +164,7 @@ public sealed class RowStoreCopyTests : IDisposable
         Assert.Throws<StorageException>(() => store.Checkpoint(Copy));
         Assert.Empty(Directory.GetFileSystemEntries(_folder.Path));
         Assert.Contains(
-            "failed before",
+            "after an earlier failure",
             Assert.Throws<StorageException>(() => store.Do(Put("b"))).Message,
             StringComparison.Ordinal
         );

@@ -22,7 +22,7 @@ public sealed class SpanReaderTests
     [Fact]
     public void Wrong_field_is_named_with_its_offset() =>
         Assert.EndsWith(
-            "an entry: table is no UTF-8, at offset 1",
+            "an entry: table is not valid UTF-8, at offset 1",
             Assert
                 .Throws<ExpectationException>(() => new SpanReader([0xFF], "an entry").Utf8Slice(1, "table").Length)
                 .Message,

@@ -163,7 +163,7 @@ public sealed partial class ReplicaStore
             var (from, to) = unread[partition];
             unread[partition] = descending ? (from, KeyAfter(storageKey)) : (storageKey, to);
             var isOnHead = partition == _iteratorPartition || Seek(partition);
-            Invariant.Holds(isOnHead, "the iterator finds a queued record again");
+            Invariant.Holds(isOnHead, "the iterator must find a queued record again");
             var record = ToManagedArray(iterator.Value);
 
             // Now let it start behind the head.

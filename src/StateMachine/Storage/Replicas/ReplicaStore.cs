@@ -329,7 +329,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         {
             if (format is not [Format])
             {
-                throw new StorageException(_folder, StorageFault.NewerFormat, "a newer version made it");
+                throw new StorageException(_folder, StorageFault.NewerFormat, "a newer version created it");
             }
 
             return;

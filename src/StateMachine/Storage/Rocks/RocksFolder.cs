@@ -137,7 +137,7 @@ internal sealed unsafe class RocksFolder : IDisposable
             family == 0
                 ? RocksApi.rocksdb_property_value(Handle, property)
                 : RocksApi.rocksdb_property_value_cf(Handle, family, property);
-        Expect.That(text != 0, "RocksDB knows its properties");
+        Expect.That(text != 0, "RocksDB must support the requested property");
         try
         {
             return Marshal.PtrToStringUTF8(text)!;
@@ -156,7 +156,7 @@ internal sealed unsafe class RocksFolder : IDisposable
             family == 0
                 ? RocksApi.rocksdb_property_int(Handle, property, &number)
                 : RocksApi.rocksdb_property_int_cf(Handle, family, property, &number);
-        Expect.That(status == 0, "RocksDB knows its properties");
+        Expect.That(status == 0, "RocksDB must support the requested property");
         return number;
     }
 

@@ -71,7 +71,7 @@ internal readonly struct Item(byte[] source, int start, int length)
     {
         var writer = new ByteWriter();
         writer.LongBytes(Encoding.UTF8.GetBytes(text));
-        writer.U16(writes.Count, "an item has no more writes than a row has origins");
+        writer.U16(writes.Count, "an item must not have more writes than the limit of origins per row");
         foreach (var (stamp, value) in writes)
         {
             writer.I64(stamp.Time);

@@ -38,7 +38,7 @@ internal sealed class ItemList : IReadOnlyList<Item>
         var ahead = reader;
         var rest = ahead.Rest();
         // A damaged count must not allocate a huge array.
-        reader.Require(count <= rest.Length / Item.MinLength, "items are cut short");
+        reader.Require(count <= rest.Length / Item.MinLength, "items are truncated");
         var starts = new int[count + 1];
         var first = reader.Offset;
         ReadOnlySpan<byte> previous = default;

@@ -45,7 +45,7 @@ internal static class MergedRowCodec
     private const int SpareBytes = 4 << 10;
 
     // The message of the invariant that fails if a count or a length does not fit into its field.
-    private const string LimitMessage = "a row has no more of it than its limit";
+    private const string LimitMessage = "a count or length in a merged row must be within its limit";
 
     /// <summary>Writes a row in the form that it has, with or without branches.</summary>
     public static void Write(ByteWriter writer, MergedRow row)

@@ -41,7 +41,7 @@ public sealed class ReadContext
     private const int HashBytes = sizeof(ulong);
 
     // The invariant that the writer names if a count or a length does not fit its field.
-    private const string Limit = "a context is within its limit";
+    private const string Limit = "a context must be within its limit";
 
     // The hashes of the cells that were read. A sum is kept as a number instead, because a put adds the difference.
     private readonly HashSet<ulong> _cells = [];
@@ -188,7 +188,7 @@ public sealed class ReadContext
         {
             var column = (ulong)reader.I64("column");
             context._sums[column] = reader.Slice(reader.U16("sum length"), "sum").ToArray();
-            reader.Require(SumParts.IsWithinLimits(context._sums[column]), "a sum is no number");
+            reader.Require(SumParts.IsWithinLimits(context._sums[column]), "a sum is not a valid number");
         }
 
         return context;

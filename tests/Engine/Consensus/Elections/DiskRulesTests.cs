@@ -27,7 +27,7 @@ public sealed class DiskRulesTests
         Assert.Equal(DiskVerdict.Ok, Hang(1, _quick, _quick));
         Assert.True(Hang(0.2, _quick, _quick).IsOvertaken);
         Assert.Equal(
-            new(DiskHealth.Stalled, "its disk is stalled: a sync of the log has not ended for 10 s", true),
+            new(DiskHealth.Stalled, "its disk is stalled: an fsync of the Raft log has not completed after 10 s", true),
             Hang(9)
         );
         Assert.Equal(DiskVerdict.Ok, Sync(0.2, ms: 2));

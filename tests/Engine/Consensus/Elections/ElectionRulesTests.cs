@@ -100,7 +100,7 @@ public sealed class ElectionRulesTests
     {
         var rules = Rules(FailoverMode.Manual);
         Assert.Equal("is in term 5, not 4", rules.AcceptTakeOver(4, _follower, default));
-        Assert.Equal("has no vote", rules.AcceptTakeOver(5, _follower with { Voters = ["n1"] }, default));
+        Assert.Equal("is not a voter", rules.AcceptTakeOver(5, _follower with { Voters = ["n1"] }, default));
         Assert.Equal(
             "is new, and has yet to catch up",
             rules.AcceptTakeOver(5, _follower with { Disk = DiskState.New }, default)

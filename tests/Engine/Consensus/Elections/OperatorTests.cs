@@ -106,7 +106,7 @@ public sealed class OperatorTests
                     .Why.Contains("is drained", StringComparison.Ordinal)
         );
         Assert.Contains(
-            "leads",
+            "is the leader",
             Assert.IsType<LeadershipResult.Rejected>(await leader.FailOverAsync(Cancellation)).Why,
             StringComparison.Ordinal
         );

@@ -21,7 +21,7 @@ public sealed class DamageTests
             {
                 var (code, message) = OpenDamaged(disk, path, at, bit: (int)at % 8);
                 Assert.Equal(ExitCode.Corrupt, code);
-                Assert.Contains($"{path} is damaged at offset {offset}:", message, StringComparison.Ordinal);
+                Assert.Contains($"{path} is corrupt at offset {offset}:", message, StringComparison.Ordinal);
                 Assert.EndsWith($"from index {index} on", message, StringComparison.Ordinal);
             }
         }
@@ -39,7 +39,7 @@ public sealed class DamageTests
                 var (code, message) = OpenDamaged(disk, SimulatedLog.SegmentPath(sequence), at, bit: at % 8);
                 Assert.Equal(ExitCode.Corrupt, code);
                 Assert.Contains(
-                    $"{SimulatedLog.SegmentPath(sequence)} is damaged at offset 0:",
+                    $"{SimulatedLog.SegmentPath(sequence)} is corrupt at offset 0:",
                     message,
                     StringComparison.Ordinal
                 );
@@ -154,7 +154,7 @@ public sealed class DamageTests
         var (code, message) = Assert.Single(_fatal);
         Assert.Equal(ExitCode.Corrupt, code);
         Assert.Contains(
-            $"{SimulatedLog.SegmentPath(1)} is damaged at offset {SegmentHeader.RecordsBegin}:",
+            $"{SimulatedLog.SegmentPath(1)} is corrupt at offset {SegmentHeader.RecordsBegin}:",
             message,
             StringComparison.Ordinal
         );

@@ -162,7 +162,7 @@ public sealed class MembershipRulesTests
         };
         var refused = Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, Change("promote n3")));
         Assert.Equal(MembershipRejection.LearnerBehind, refused.Reason);
-        Assert.Contains("it has nothing of the log yet", refused.Detail, StringComparison.Ordinal);
+        Assert.Contains("it has not replicated any log entries yet", refused.Detail, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -172,7 +172,8 @@ public sealed class MembershipRulesTests
             _rules.Decide(View("n1! n2 n3? n4- n5*"), Change("remove n2"))
         );
         Assert.Equal(
-            "of the 4 voters afterwards 3 would be needed, and only 1 is well; not so n3 (last contact 5000 ms ago, 0 entries behind), "
+            "after this change a quorum would need 3 of 4 voters, but only 1 is healthy; unhealthy: "
+                + "n3 (last contact 5000 ms ago, 0 entries behind), "
                 + "n4 (last contact 10 ms ago, 101 entries behind), n5 (no contact yet)",
             refused.Detail
         );

@@ -172,7 +172,7 @@ public sealed class MembershipTests
         // It knows the members of before, hears from no leader, and asks for votes.
         await cluster.StartAsync(gone);
         var told = await cluster[gone].Removed.WaitAsync(Cancellation);
-        Assert.Contains($"{gone} was removed from the cluster: by entry", told, StringComparison.Ordinal);
+        Assert.Contains($"{gone} was removed from the cluster: as of entry", told, StringComparison.Ordinal);
         Assert.Equal((Role.Leader, term), (leader.Status.Role, leader.Status.Term));
         Assert.Equal(0, cluster.Rows(gone).Applied.Revision);
     }
@@ -242,7 +242,7 @@ public sealed class MembershipTests
         );
         Assert.Equal(MembershipRejection.WouldLoseQuorum, refused.Reason);
         Assert.Contains(
-            $"of the 2 voters afterwards 2 would be needed, and only 1 is well; not so {others[0]}",
+            $"after this change a quorum would need 2 of 2 voters, but only 1 is healthy; unhealthy: {others[0]}",
             refused.Detail,
             StringComparison.Ordinal
         );

@@ -67,7 +67,7 @@ public sealed class ReplicaGateTests
 
         Assert.Contains("raftctl member remove n2 --dead", refused!.Detail, StringComparison.Ordinal);
         Assert.Null(await AskAsync(_removal with { IsDead = true }, lastContact: _hour, ledFor: _hour));
-        Assert.Contains("without a hand-over", _warning, StringComparison.Ordinal);
+        Assert.Contains("without transferring its rows", _warning, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -66,7 +66,7 @@ public sealed class StateVersionTests
         var (code, why) = await cluster.LastStop;
         Assert.Equal(ExitCode.DataFolder, code);
         Assert.Contains(
-            "the state version of the cluster is 2, and this version of n3 applies entries up to 1",
+            "the state version of the cluster is 2, but the version that n3 runs supports only state versions up to 1",
             why,
             StringComparison.Ordinal
         );

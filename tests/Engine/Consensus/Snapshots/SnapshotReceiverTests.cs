@@ -125,8 +125,11 @@ public sealed class SnapshotReceiverTests
         Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(next));
 
         var late = await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]));
-        Assert.Equal("that snapshot was not begun here", late.Reason);
-        Assert.Equal("that snapshot was not begun here", (await AskAsync(FrameKind.SnapshotInstall, Install())).Reason);
+        Assert.Equal("no transfer of that snapshot is in progress on this node", late.Reason);
+        Assert.Equal(
+            "no transfer of that snapshot is in progress on this node",
+            (await AskAsync(FrameKind.SnapshotInstall, Install())).Reason
+        );
         Assert.DoesNotContain(_disk.Names(), name => name.EndsWith("/CURRENT", StringComparison.Ordinal));
         Assert.Equal(next.Id, _folders.Incoming!.Manifest.Id);
     }
@@ -258,7 +261,7 @@ public sealed class SnapshotReceiverTests
 
         Assert.Equal(SnapshotResponse.Refused, refused.Response);
         Assert.True(refused.LacksSpace);
-        Assert.Contains("empty data folder", refused.Reason, StringComparison.Ordinal);
+        Assert.Contains("empty data directory", refused.Reason, StringComparison.Ordinal);
         Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes) { LacksSpace = true }, _receiver.Progress);
         free++;
         Assert.Equal(SnapshotResponse.Continue, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Response);

@@ -280,7 +280,7 @@ public sealed class SnapshotTests
         FlipByte(Path.Combine(cluster.FolderOf(hurt), "log", "0000000000000001.log"), 5000);
         await cluster.StartAsync(hurt);
         Assert.Contains(
-            "0000000000000001.log is damaged at offset",
+            "0000000000000001.log is corrupt at offset",
             cluster[hurt].Status.RebuildReason,
             StringComparison.Ordinal
         );

@@ -119,7 +119,7 @@ public sealed class IncrementTests : IDisposable
         var gap = Assert.Throws<HistoryMismatchException>(() =>
             BackupFiles.Replay(_folder.Sub("gap"), _folder.Sub("restored"))
         );
-        Assert.Equal("revision 3 does not follow on revision 1", gap.Message);
+        Assert.Equal("revision 3 does not follow revision 1", gap.Message);
 
         using var other = RowStore.Open(_folder.Sub("other"));
         other.Do(Entries.Put("a", "another"));

@@ -283,15 +283,17 @@ public sealed class OptionReaderTests
             },
             {
                 "--node n1 --data d --http http://127.0.0.1:1/x",
-                "--http 'http://127.0.0.1:1/x' has more than http://HOST:PORT"
+                "--http 'http://127.0.0.1:1/x' must contain nothing but http://HOST:PORT"
             },
             {
                 "--node n1 --data d --http http://db1:1",
-                "--listen is missing: db1 is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)"
+                "--listen is missing: db1 is a DNS name: "
+                    + "use --listen to specify the local IP address to listen on (0.0.0.0 for all)"
             },
             {
                 "--node n1 --data d --peer db1:1",
-                "--listen is missing: db1 is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)"
+                "--listen is missing: db1 is a DNS name: "
+                    + "use --listen to specify the local IP address to listen on (0.0.0.0 for all)"
             },
             {
                 "--node n1 --data d --http http://10.0.0.256:1 --listen 127.0.0.1",
@@ -301,8 +303,11 @@ public sealed class OptionReaderTests
                 "--node n1 --data d --http http://dépôt:1 --listen 127.0.0.1",
                 "--http 'http://dépôt:1' needs an IP address as its host, or a DNS name of at most 230 ASCII characters"
             },
-            { "--node n1 --data d --peer 10.0.0.256:1 --listen 127.0.0.1", "--peer '10.0.0.256:1' is no HOST:PORT" },
-            { "--node n1 --data d --peer db_1.:70000", "--peer 'db_1.:70000' is no HOST:PORT" },
+            {
+                "--node n1 --data d --peer 10.0.0.256:1 --listen 127.0.0.1",
+                "--peer '10.0.0.256:1' is not in the form HOST:PORT"
+            },
+            { "--node n1 --data d --peer db_1.:70000", "--peer 'db_1.:70000' is not in the form HOST:PORT" },
             {
                 "--node n1 --data d --peer 0.0.0.0:1",
                 "--peer '0.0.0.0:1' can't be advertised to other nodes: specify the address of one interface"
@@ -324,7 +329,7 @@ public sealed class OptionReaderTests
                 "--listen 0.0.0.0 is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and --admin-token-file, or --insecure"
             },
             { "--node n1 --data d --listen all", "--listen 'all' is not an IP address" },
-            { "--node n1 --data d --peer 127.0.0.1", "--peer '127.0.0.1' is no HOST:PORT" },
+            { "--node n1 --data d --peer 127.0.0.1", "--peer '127.0.0.1' is not in the form HOST:PORT" },
             {
                 "--node n4 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2",
                 "--members does not name this node, 'n4'"
@@ -343,10 +348,13 @@ public sealed class OptionReaderTests
             },
             {
                 "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:3/no/pe:",
-                "--members 'n2=http://127.0.0.1:3/no/pe:': 'http://127.0.0.1:3/no' has more than http://HOST:PORT"
+                "--members 'n2=http://127.0.0.1:3/no/pe:': 'http://127.0.0.1:3/no' must contain nothing but http://HOST:PORT"
             },
             { "--node n1 --data d --cluster-id 1f", "--cluster-id '1f' is not 16 hexadecimal digits" },
-            { "--node n1 --data d --http ftp://127.0.0.1:1", "--http 'ftp://127.0.0.1:1' is no http://HOST:PORT" },
+            {
+                "--node n1 --data d --http ftp://127.0.0.1:1",
+                "--http 'ftp://127.0.0.1:1' is not in the form http://HOST:PORT"
+            },
             {
                 "--node n1 --data d --tls-cert c --tls-key k --tls-ca a --http http://127.0.0.1:1",
                 "--http http://127.0.0.1:1 starts with http: with --tls-cert the API is at https"

@@ -216,7 +216,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [InlineData("--data is missing", "restore", "f", "--node", "n")]
     [InlineData("--node is missing or no name", "restore", "f", "--data", "d")]
     [InlineData(
-        "--http 'ftp://a' is no http://HOST:PORT",
+        "--http 'ftp://a' is not in the form http://HOST:PORT",
         "restore",
         "f",
         "--data",
@@ -226,7 +226,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         "--http",
         "ftp://a"
     )]
-    [InlineData("--peer 'x' is no HOST:PORT", "restore", "f", "--data", "d", "--node", "n", "--peer", "x")]
+    [InlineData("--peer 'x' is not in the form HOST:PORT", "restore", "f", "--data", "d", "--node", "n", "--peer", "x")]
     [InlineData("--qick is not an option here; did you mean --quick?", "verify", "f", "--qick")]
     [InlineData("--data is specified twice", "restore", "f", "--data", "d", "--data", "d")]
     [InlineData("--data needs a value", "restore", "f", "--data")]

@@ -84,7 +84,7 @@ public sealed class SalvageTests : IDisposable
             await RebuildAsync(data, times: 1);
         }
 
-        await IsRejectedAsync("is sound in no folder");
+        await IsRejectedAsync("is corrupt in every data directory");
 
         Directory.Delete(Folders[0], recursive: true);
         await LostCluster.MakeAsync(Folders[0], "n1", term: 1, entries: 0);
