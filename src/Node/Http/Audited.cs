@@ -339,7 +339,7 @@ internal static partial class Audited
     [LoggerMessage(
         22,
         LogLevel.Error,
-        "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}"
+        "the outcome '{Outcome}' of {Action} (id {Id}) can't be written to the audit log {File}: {Reason}"
     )]
     private static partial void LogLost(
         ILogger logger,

@@ -212,8 +212,8 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             // be applied unconditionally although it was meant to be guarded.
             return Problem.Malformed(
                 HeaderNames.IfNoneMatch,
-                "If-None-Match names no tag that a row can have, so it would guard nothing: "
-                    + "write * without quotes for 'only if there is no row', or a revision in quotes"
+                "If-None-Match contains no ETag that a row can have, so the condition would always be true: "
+                    + "use * without quotes to write only if the row does not exist, or a revision in quotes"
             );
         }
 

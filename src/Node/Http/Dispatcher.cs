@@ -105,7 +105,8 @@ internal sealed class Dispatcher(HttpServices api)
         var responded = call.RejectAsync(
             Problem.Malformed(
                 HeaderNames.Incarnation,
-                $"the request is meant for another cluster than {api.SessionHistory.Incarnation}; nothing was done"
+                "the request is meant for another cluster: this cluster's incarnation id "
+                    + $"is {api.SessionHistory.Incarnation}; nothing was done"
             )
         );
         call.Response.Headers[HeaderNames.ForwardRejected] = "true";
@@ -117,8 +118,8 @@ internal sealed class Dispatcher(HttpServices api)
             ? null
             : new Problem(
                 ProblemCode.TooLarge,
-                $"the address has more than {MaxUrlLength} bytes; nothing was done. "
-                    + $"A longer key goes in the body of a transaction",
+                $"the URL has more than {MaxUrlLength} bytes; nothing was done. "
+                    + "Send a longer key in the body of a transaction",
                 "address"
             )
             {
@@ -136,11 +137,11 @@ internal sealed class Dispatcher(HttpServices api)
             || target.Query.Contains('\r', StringComparison.Ordinal)
         )
         {
-            return Problem.Malformed("address", "the address has a carriage return; remove it, or write it as %0D");
+            return Problem.Malformed("address", "the URL contains a carriage return; remove it, or write it as %0D");
         }
 
         return target.Path.Contains("%00", StringComparison.Ordinal)
-            ? Problem.Malformed("address", "the path has a NUL, which no URL can carry")
+            ? Problem.Malformed("address", "the URL path must not contain a NUL character (%00)")
             : null;
     }
 
@@ -222,7 +223,10 @@ internal sealed class Dispatcher(HttpServices api)
                 api.Failures.ReportRequest(call.Etcd?.Method.Name ?? $"{call.Method} {call.Route?.Path}", failure);
                 call.Etcd = call.Etcd is var (method, _) ? (method, StatusCode.Internal) : null;
                 await call.RejectAsync(
-                    new Problem(ProblemCode.Internal, "the node failed; its log says more")
+                    new Problem(
+                        ProblemCode.Internal,
+                        "the request failed with an internal error; see the node's log for details"
+                    )
                     {
                         Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
                     }

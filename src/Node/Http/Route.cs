@@ -102,7 +102,11 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
         var allow = string.Join(", ", Verbs.Select(verb => verb.Verb));
         return call.RejectAsync(
-            new Problem(ProblemCode.MethodNotAllowed, $"{Path} knows {allow}, not {call.Method}", "method")
+            new Problem(
+                ProblemCode.MethodNotAllowed,
+                $"{Path} does not support the method {call.Method}; it supports {allow}",
+                "method"
+            )
             {
                 Allow = allow,
             }
@@ -343,7 +347,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     private static Problem? RejectIfLate(Call call, TimeSpan waited) =>
         waited == TimeSpan.Zero || call.MayStartAfter(waited)
             ? null
-            : new(ProblemCode.NotCaughtUp, "the request timed out while its token was verified; nothing was done")
+            : new(ProblemCode.NotCaughtUp, "the request timed out while its token was being verified; nothing was done")
             {
                 Retryable = true,
             };

@@ -85,7 +85,7 @@ internal static class UnreadBody
 
         var advice = ParametersOf(verb).FirstOrDefault(known => SettingOf(known) == SettingOf(name)) is { } parameter
             ? $"give it in the URL, as ?{parameter}=…"
-            : "it has no such setting";
+            : "the request has no such parameter either";
         return Problem.Malformed(name, $"{name} is in the body, which this request does not read: {advice}");
     }
 

@@ -7,7 +7,11 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class DescribedParameterTests
 {
     /// <summary>Handlers look for these only to say why they refuse them.</summary>
-    private static readonly string[] _explained = ["conflicts is about the replicas", "conflicts is of reads"];
+    private static readonly string[] _explained =
+    [
+        "conflicts applies only to requests for the rows",
+        "conflicts is of reads",
+    ];
 
     [Fact, Long]
     public async Task Parameter_that_is_not_described_is_rejected_as_unknown()
@@ -34,7 +38,7 @@ public sealed class DescribedParameterTests
                     var answer = await probe.SendAsync(node);
                     if (
                         answer.Status != 400
-                        || !_explained.Append($"'{name}' is no parameter").Any(answer.Text.Contains)
+                        || !_explained.Append($"'{name}' is not a parameter").Any(answer.Text.Contains)
                     )
                     {
                         faults.Add($"{probe.Verb} {probe.Target}: {answer.Status} {answer.Text}");

@@ -71,7 +71,7 @@ public sealed class ExpiredRequestTests : IDisposable
 
         var response = await follower.PutAsync("a", "1", $"Authorization: Bearer {created.Json.GetProperty("token")}");
 
-        Assert.Contains("timed out while its token was verified", response.Text, StringComparison.Ordinal);
+        Assert.Contains("timed out while its token was being verified", response.Text, StringComparison.Ordinal);
         Assert.Equal((503, 404), (response.Status, (await leader.GetAsync("/v1/kv/a", Admin)).Status));
     }
 

@@ -261,7 +261,7 @@ public sealed class OpenApiTests
             Refusal("/things/{id}", spec)
         );
         Assert.Equal(
-            "GET /things: a parameter is there twice",
+            "GET /things: a parameter is declared twice",
             Refusal("/things", spec with { Parameters = [limit, limit] })
         );
         Assert.Equal("HEAD /things: the id getThing is taken", Refusal("/things", spec with { HeadId = spec.Id }));

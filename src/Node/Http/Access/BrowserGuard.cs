@@ -94,9 +94,9 @@ internal sealed class BrowserGuard(
         {
             return new Problem(
                 ProblemCode.ForeignOrigin,
-                $"this node, which requires no token, is not known as '{name}': "
-                    + $"a web page may have led a name of its own here. "
-                    + $"If the name is yours, such as a proxy's, state it: --{OptionName} {name}",
+                $"the host name '{name}' is not allowed: a node that requires no token rejects "
+                    + "unknown names to prevent DNS rebinding. If the name is yours, such as a "
+                    + $"proxy's, start the node with --{OptionName} {name}",
                 "Host"
             );
         }
@@ -136,7 +136,11 @@ internal sealed class BrowserGuard(
         || AllowedOrigins.HasAdmitted(request)
         || IsSameOrigin(request.Headers, allowedHosts)
             ? null
-            : new(ProblemCode.ForeignOrigin, "the page's origin is not among the node's --allow-origin", "Origin");
+            : new(
+                ProblemCode.ForeignOrigin,
+                "the web page's origin is not listed in this node's --allow-origin",
+                "Origin"
+            );
 
     public const string OptionName = "http-hosts";
 
@@ -154,8 +158,8 @@ internal sealed class BrowserGuard(
     private static Problem Foreign(string field, string origin) =>
         new(
             ProblemCode.ForeignOrigin,
-            $"a web page of another site{(origin.Length is 0 or > 200 ? "" : $" ({origin})")} is not among "
-                + "--allow-origin, and sends no token; nothing was done",
+            $"the web page's origin{(origin.Length is 0 or > 200 ? "" : $" ({origin})")} is not listed in "
+                + "--allow-origin, and the request has no token; nothing was done",
             field
         );
 

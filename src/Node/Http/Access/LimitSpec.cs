@@ -13,18 +13,27 @@ internal static class LimitSpec
     private static readonly Schema _value = Int.Between(1, CallerLimits.MaxValue);
 
     public static Schema Limits { get; } =
-        Named("Limits", LimitsOf(_value).Described("What a caller may use of each node. Absent means no limit."));
+        Named(
+            "Limits",
+            LimitsOf(_value)
+                .Described("The caller's rate and concurrency limits on each node. An omitted field means no limit.")
+        );
 
     public static Schema Without { get; } =
-        ArrayOf(Words(Capabilities.Names)).Described("Parts of the API that are taken away from the caller.");
+        ArrayOf(Words(Capabilities.Names)).Described("The parts of the API that the caller may not use.");
 
     /// <summary>The body of a change to <c>limits</c> and <c>without</c>.</summary>
     public static Schema Change { get; } =
         Named(
             "TokenChange",
             ObjectOf(
-                    Optional("limits", LimitsOf(_value.OrNull()).OrNull(), "Merged: null removes a limit, or all."),
-                    Optional("without", Without.OrNull(), "Replaces the list.")
+                    Optional(
+                        "limits",
+                        LimitsOf(_value.OrNull()).OrNull(),
+                        "Merged into the current limits. A null field removes that limit, and "
+                            + "null instead of the object removes all limits."
+                    ),
+                    Optional("without", Without.OrNull(), "Replaces the list of API parts that the caller may not use.")
                 )
                 .Closed()
         );
@@ -33,7 +42,10 @@ internal static class LimitSpec
         new("listCallers", $"The {CallerAccounts.MaxReported} callers that cause the most load on this node.")
         {
             Parameters = RequestHeaders.OfNode,
-            Responses = [new(200, "The busiest first.", Body.Json(ResponseJson.Default.CallerListBody))],
+            Responses =
+            [
+                new(200, "The callers, with the busiest first.", Body.Json(ResponseJson.Default.CallerListBody)),
+            ],
         };
 
     private static Schema LimitsOf(Schema value) =>

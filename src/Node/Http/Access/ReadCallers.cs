@@ -37,8 +37,8 @@ internal sealed record CallerListBody(CallerUsageBody[] Items);
 internal sealed record CallerUsageBody(
     [Described("The token's name, or ISSUER:SUBJECT.")] string Name,
     [Described("Requests and operations that were admitted in the last minute.", Minimum = 0)] long Requests,
-    [Described("Bytes that it sent in the last minute.", Minimum = 0)] long WriteBytes,
-    [Described("Bytes of rows that were read for it in the last minute.", Minimum = 0)] long ReadBytes,
-    [Described("What it has open now.", Minimum = 0)] long Open,
+    [Described("Bytes that the caller sent in the last minute.", Minimum = 0)] long WriteBytes,
+    [Described("Bytes of rows that were read for the caller in the last minute.", Minimum = 0)] long ReadBytes,
+    [Described("The number of requests and streams that the caller has open now.", Minimum = 0)] long Open,
     [Described("Requests that a limit rejected in the last minute.", Minimum = 0)] long Refused
 );

@@ -52,7 +52,7 @@ internal static class ReadTokens
             call.Query.RejectUnknown()
             ?? (
                 call.Options.Condition is { } header
-                    ? Problem.Malformed(header, $"{header} is about a row; a token has no entity tag")
+                    ? Problem.Malformed(header, $"{header} is not allowed on a token, because a token has no ETag")
                     : null
             );
         return problem is not null

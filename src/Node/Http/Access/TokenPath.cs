@@ -18,7 +18,7 @@ internal static class TokenPath
             : "";
         return TokenName.IsValid(name)
             ? null
-            : Problem.Malformed("name", $"name is not a valid token name: {TokenName.Form}");
+            : Problem.Malformed("name", $"name is not a valid token name: it must have {TokenName.Form}");
     }
 
     /// <summary>Rejects options that make no sense for a token.</summary>
@@ -27,12 +27,18 @@ internal static class TokenPath
         // Condition is the name of a conditional header that was sent, such as If-Match.
         if (options.Condition is { } header)
         {
-            return Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there");
+            return Problem.Malformed(
+                header,
+                $"{header} is not allowed on a token, because tokens are created and revoked unconditionally"
+            );
         }
 
         if (options.Durability == Durability.Leader)
         {
-            return Problem.Malformed(HeaderNames.Durability, "a change of a token must not be lost: use quorum or all");
+            return Problem.Malformed(
+                HeaderNames.Durability,
+                "durability 'leader' is not allowed, because a token change must not be lost: use quorum or all"
+            );
         }
 
         return null;

@@ -22,7 +22,8 @@ internal static class TokenPut
             name == Authenticator.FileTokenName
                 ? Problem.Malformed(
                     "name",
-                    $"'{name}' is how the audit log calls the tokens of that file: choose another name"
+                    $"the token name '{name}' is reserved: the audit log uses it for the "
+                        + "tokens in --admin-token-file; choose another name"
                 )
                 : null;
         JsonRequest? request = null;
@@ -77,8 +78,9 @@ internal static class TokenPut
             reader.Fail(
                 "on",
                 right == Right.Site
-                    ? "is not for the token of a site, which opens the tables that are shared with the site of its name"
-                    : $"limits a token to rows, and one that may {role} is not about rows alone"
+                    ? "is not allowed with the role site: such a token has access to the tables "
+                        + "that are shared with the site that it is named after"
+                    : $"limits a token to certain rows, so it requires the role read or write, not {role}"
             );
         }
 
@@ -122,7 +124,10 @@ internal static class TokenPut
         if (reader.Fault is null && Rights.Read(role) is null)
         {
             var roles = string.Join(", ", Rights.Names);
-            reader.Fail("role", role is null ? $"is missing: one of {roles}" : $"is one of {roles}, not '{role}'");
+            reader.Fail(
+                "role",
+                role is null ? $"is missing: specify one of {roles}" : $"must be one of {roles}, not '{role}'"
+            );
         }
 
         return role;
@@ -133,7 +138,7 @@ internal static class TokenPut
         var hash = reader.Text("sha256");
         if (hash is not null && (hash.Length != 64 || !hash.All(char.IsAsciiHexDigitLower)))
         {
-            reader.Fail("sha256", "is not the SHA-256 of a secret: 64 hexadecimal digits in lower case");
+            reader.Fail("sha256", "must be the SHA-256 of the secret, as 64 lower-case hexadecimal digits");
         }
 
         return hash;
@@ -156,7 +161,7 @@ internal static class TokenPut
                 return DateTimeOffset.FromUnixTimeMilliseconds((now + time).ToUnixTimeMilliseconds());
             }
 
-            reader.Fail("ttl", "is no time from 1s to 365d, as 8h");
+            reader.Fail("ttl", "must be a duration from 1s to 365d, such as 8h");
         }
         else if (expires is not null)
         {
@@ -165,7 +170,7 @@ internal static class TokenPut
                 return end;
             }
 
-            reader.Fail("expires", end == default ? $"is not {Measures.MomentForm}" : "has passed already");
+            reader.Fail("expires", end == default ? $"is not {Measures.MomentForm}" : "must be in the future");
         }
 
         return null;
@@ -183,8 +188,8 @@ internal static class TokenPut
         {
             reader.Fail(
                 "on",
-                $"is no list of 1 to {MaxScopes} tables, or beginnings of keys in them, as \"kv/app/\"; "
-                    + $"left out, the token is for all"
+                $"must be a list of 1 to {MaxScopes} tables or key prefixes, such as "
+                    + "\"kv/app/\"; omit it to give the token access to all rows"
             );
             return [];
         }

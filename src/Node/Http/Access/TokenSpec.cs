@@ -13,14 +13,14 @@ internal static class TokenSpec
     private static readonly Schema _role = Words(Rights.Names)
         .Described(
             "monitor sees the cluster's status, read also reads rows, write also writes them, and admin may "
-                + "do everything. site opens only the tables that are shared with the site of the token's name. "
-                + "replica only lets read replicas join and leave."
+                + "do everything. site gives access only to the tables that are shared with the site that the token "
+                + "is named after. replica only lets read replicas join and leave."
         );
 
     private static readonly Schema _scopes = ArrayOf(Text)
         .Described(
-            "The rows that it is limited to: orders for a table, kv/app/ for keys with this prefix, "
-                + "$locks/app/ for locks. Absent for all."
+            "The rows that the token is limited to: orders for a table, kv/app/ for keys with this "
+                + "prefix, $locks/app/ for locks. If absent, the token covers all rows."
         );
 
     private static readonly Parameter _name = InPath(
@@ -35,15 +35,16 @@ internal static class TokenSpec
                 Required("name", Text),
                 Required("role", _role),
                 Optional("on", _scopes),
-                Optional("expires", Timestamp, "When it expires. Absent for never."),
+                Optional("expires", Timestamp, "When the token expires. Absent if it never expires."),
                 Optional("limits", LimitSpec.Limits),
                 Optional("without", LimitSpec.Without),
                 Optional(
                     "roles",
                     ArrayOf(Text),
-                    "The roles with key ranges that etcd's API granted it. They add to its rights in kv."
+                    "The roles with key ranges that were granted through the etcd API. "
+                        + "They add to the token's rights in the table kv."
                 ),
-                Required("revision", Long, "The revision that made it, or last changed it.")
+                Required("revision", Long, "The revision at which the token was created or last changed.")
             )
             .Described("A token, without its secret.")
     );
@@ -53,8 +54,12 @@ internal static class TokenSpec
         ObjectOf(
                 Required("role", _role),
                 Optional("on", _scopes.Between(1, TokenPut.MaxScopes)),
-                Optional("expires", Timestamp, "When it expires."),
-                Optional("ttl", Text, "How long it is valid, from 1s to 365d, such as 8h. Use it instead of expires."),
+                Optional("expires", Timestamp, "When the token expires."),
+                Optional(
+                    "ttl",
+                    Text,
+                    "How long the token is valid, from 1s to 365d, such as 8h. Use it instead of expires."
+                ),
                 Optional("limits", LimitSpec.Limits),
                 Optional("without", LimitSpec.Without),
                 Optional("implicit", Bool, "Marks an exported etcd user without a role, which can't read the log."),
@@ -76,8 +81,8 @@ internal static class TokenSpec
                 Optional(
                     "token",
                     Text,
-                    "The token, when the node made its secret. Not shown again, "
-                        + "nor in the response to a retried request."
+                    "The token, if the node generated its secret. It is shown only once, "
+                        + "and is not in the response to a retried request."
                 )
             )
         )
@@ -107,22 +112,25 @@ internal static class TokenSpec
         };
 
     public static EndpointSpec Put() =>
-        new("putToken", "Creates a token, or replaces the one with this name, which is rejected from then on.")
+        new("putToken", "Creates a token, or replaces the one with this name. A replaced token is no longer valid.")
         {
             Parameters = [_name, .. RequestHeaders.OfWrites],
             Body = Body.Json(_newToken),
             Responses =
             [
                 new(201, "The token was created.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
-                new(200, "It replaced another token.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
+                new(200, "An existing token was replaced.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
             ],
             Problems = [NotSupported, DiskFull],
         };
 
     public static EndpointSpec Patch() =>
-        new("patchToken", "Changes a token's limits, or what it may not use. Its secret stays.")
+        new(
+            "patchToken",
+            "Changes a token's limits, or the parts of the API that it may not use. The secret does not change."
+        )
         {
-            Description = "It also holds for the token's open feeds, watches and sockets.",
+            Description = "The change also applies to the token's open feeds, watches and sockets.",
             Parameters = [_name, .. RequestHeaders.OfWrites],
             Body = Body.Json(LimitSpec.Change),
             Responses = [new(200, "The token after the change.", Body.Json(_token), Replayed)],
@@ -132,9 +140,9 @@ internal static class TokenSpec
     public static EndpointSpec Delete() =>
         new("deleteToken", "Revokes a token.")
         {
-            Description = "From then on nodes reject it.",
+            Description = "Nodes reject the token from then on.",
             Parameters = [_name, .. RequestHeaders.OfWrites],
-            Responses = [new(200, "It is revoked.", Body.Json(CommonSpec.DeletedRow), Replayed)],
+            Responses = [new(200, "The token was revoked.", Body.Json(CommonSpec.DeletedRow), Replayed)],
             Problems = [Absent, NotSupported, DiskFull],
         };
 }

@@ -34,7 +34,7 @@ internal static class WhoAmI
     public static EndpointSpec Describe() =>
         new("getCaller", "The caller's name and rights.")
         {
-            Description = "It also responds to a JWT that no rule fits.",
+            Description = "This endpoint also accepts a JWT that matches none of its issuer's rules.",
             Parameters = RequestHeaders.OfNode,
             Responses = [new(200, "The caller.", Body.Json(ResponseJson.Default.IdentityBody))],
         };
@@ -79,12 +79,13 @@ internal static class WhoAmI
 [Described(Name = "Identity")]
 internal sealed record IdentityBody(
     [Described("The token's name, or ISSUER:SUB for a JWT. Empty if no token is required.")] string Name,
-    [Described("When the token expires. Absent for never.")] DateTime? Expires,
-    [Described("What the caller may do. The items add up.")] RightBody[] Rights,
-    [Described("The values of a JWT's claims that gave no scope, each with the reason.")] string[] Ignored
+    [Described("When the token expires. Absent if it never expires.")] DateTime? Expires,
+    [Described("What the caller may do. The caller has the rights of all items combined.")] RightBody[] Rights,
+    [Described("The JWT claim values that could not be turned into an access scope, each with the reason.")]
+        string[] Ignored
 );
 
 internal sealed record RightBody(
     [Described(Values = ["monitor", "read", "write", "admin", "site", "replica"])] string Role,
-    [Described("The rows that the role is limited to. Absent for all.")] string[]? On
+    [Described("The rows that the role is limited to. If absent, the role covers all rows.")] string[]? On
 );

@@ -58,12 +58,11 @@ internal static class BatchSpec
         new("writeBatch", "Runs many independent writes, each with its own revision and outcome.")
         {
             Description =
-                "They share the cost of one request. A batch is not atomic; use /v1/txn for that. "
-                + "They are proposed together, in their order. "
-                + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Format(RequestBody.MaxLength)}. "
-                + $"200 says only that each "
-                + "item has its own outcome. A malformed batch is rejected as a whole, "
-                + "and the response names the location: items[3].key.",
+                "The writes share the cost of one request. A batch is not atomic; use /v1/txn for that. The "
+                + $"items are proposed together, in order. A batch may have at most {BatchWrite.MaximumItems:N0} "
+                + $"items and {ByteSize.Format(RequestBody.MaxLength)}. Status 200 does not mean that every item "
+                + "succeeded: check each item's outcome. A malformed batch is rejected as a whole, and the "
+                + "response names the location, such as items[3].key.",
             // A header's Problems are listed as errors of the whole request. Those of Fence and Site are cleared,
             // because a stale fence or another home site rejects single items, not the batch.
             Parameters =
@@ -81,6 +80,6 @@ internal static class BatchSpec
                 },
             ],
             Body = Body.Json(_batch),
-            Responses = [new(200, "The outcome of each item, in their order.", Body.Json(_batchResult))],
+            Responses = [new(200, "The outcome of each item, in the order of the request.", Body.Json(_batchResult))],
         };
 }

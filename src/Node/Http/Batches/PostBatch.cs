@@ -197,7 +197,7 @@ internal static partial class PostBatch
         {
             return Problem.Malformed(
                 HeaderNames.IdempotencyKey,
-                "Idempotency-Key is of one write; each item of a batch has an idempotencyKey of its own"
+                "the Idempotency-Key header is not allowed on a batch: set idempotencyKey on each item instead"
             );
         }
 
@@ -205,7 +205,8 @@ internal static partial class PostBatch
         {
             return Problem.Malformed(
                 header,
-                $"{header} is about one row; an item that is a transaction has conditions of its own"
+                $"{header} is not allowed on a batch: to make an item "
+                    + "conditional, send it as a transaction with conditions"
             );
         }
 

@@ -114,7 +114,7 @@ internal static class ChangeMembers
     private static Problem? CheckName(Call call) =>
         Routes.MemberOf(call) is var id && NodeName.IsValid(id)
             ? null
-            : Problem.Malformed("id", $"the id '{id}' is no member's name: {NodeName.Form}");
+            : Problem.Malformed("id", $"the id '{id}' is not a valid member name: it must have {NodeName.Form}");
 
     /// <summary>
     /// Returns the raw body, for forwarding to the leader, and its parsed fields. Both are valid only if there is no

@@ -30,8 +30,8 @@ internal sealed record ClusterBody(
     [Described("The oldest revision that this node can read.")] long OldestRevision,
     [Described(HexDigits = 32)] string StateHash,
     [Described("The version of the product that this node runs.")] string Version,
-    [Described("When its process started.")] DateTimeOffset Started,
-    [Described("Its process id, on its own machine.")] int Pid,
+    [Described("When the node's process started.")] DateTimeOffset Started,
+    [Described("The node's process id on its host.")] int Pid,
     [Described("The newest entry format that the cluster uses: all members can apply it.")] int StateVersion,
     [Described("The newest entry format that this node can apply.")] int OwnStateVersion,
     [Described("Whether this node starts elections automatically.", Words = typeof(FailoverMode))] string Failover,
@@ -41,12 +41,13 @@ internal sealed record ClusterBody(
             + "Meanwhile it neither votes nor serves reads locally."
     )]
         string? Rebuilding,
-    [Described("The number of tables without a leader whose replica here is still being filled.", Minimum = 0)]
+    [Described("The number of leaderless tables whose replica on this node is still being filled.", Minimum = 0)]
         int IncompleteCopies,
     [Described("The log entry that set the current members; 0 for the cluster's initial members.")]
         long ConfigurationIndex,
     DiskBody? Disk,
-    [Described("This node's judgement of its own disk.", Words = typeof(DiskHealth))] string DiskHealth,
+    [Described("The health of this node's disk, as the node itself measures it.", Words = typeof(DiskHealth))]
+        string DiskHealth,
     [Described("The evidence for a slow or stalled disk; null if it is neither.")]
     [property: JsonIgnore(Condition = Never)]
         string? DiskProblem,
@@ -68,87 +69,100 @@ internal sealed record ClusterMemberBody(
     [property: JsonIgnore(Condition = Never)] long? MatchIndex,
     [property: JsonIgnore(Condition = Never)] long? Lag,
     [property: JsonIgnore(Condition = Never)] long? LastContactMs,
-    [Described("The newest entry format that it can apply; null until it has reported that to this node.")]
+    [Described(
+        "The newest log entry format that the member can apply; null until the member has reported it to this node."
+    )]
     [property: JsonIgnore(Condition = Never)]
         int? StateVersion,
-    [Described("Its disk space, as last reported; only the leader knows.")] MemberDiskBody? Disk,
-    [Described("The trouble that it has reported in the last seconds; `ok` for none.", Words = typeof(DiskHealth))]
+    [Described("The member's disk space, as last reported. Only the leader returns this field.")] MemberDiskBody? Disk,
+    [Described(
+        "The disk problem that the member has reported in the last few seconds, or `ok`.",
+        Words = typeof(DiskHealth)
+    )]
         string DiskHealth,
     [Described(
-        "A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise."
+        "The snapshot that is being sent to this member, or that the queried node "
+            + "is receiving if it is this member; absent otherwise."
     )]
         SnapshotBody? Snapshot,
     [Described("Present for a read replica.")] bool? Replica
 );
 
 /// <summary>A member's free disk space, and whether its disk is low.</summary>
-internal sealed record MemberDiskBody([Described("Its free bytes.", Minimum = 0)] long Free, bool Low);
+internal sealed record MemberDiskBody([Described("The free disk space, in bytes.", Minimum = 0)] long Free, bool Low);
 
 /// <summary>A snapshot transfer: the log index of the snapshot, and how many of its bytes are transferred.</summary>
 internal sealed record SnapshotBody(
     long Index,
     long Bytes,
     long TotalBytes,
-    [Described("Whether the member's disk has no space for it. Only that member knows.")] bool LacksRoom
+    [Described("Whether the member's disk has too little free space for the snapshot. Only that member reports this.")]
+        bool LacksRoom
 );
 
 [Described("The contents of a node's disk, by kind, in bytes; the sizes are at most 2 s old.", Name = "Disk")]
 internal sealed record DiskBody(
-    [Described("The node's data folder.")] string Folder,
+    [Described("The node's data directory.")] string Folder,
     [Described("The disk's size.", Minimum = 0)] long Total,
     [Described("The free space.", Minimum = 0)] long Free,
-    [Described("The space that is to stay free: --disk-reserve.", Minimum = 0)] long Reserve,
-    [Described("The space that must be free beside the reserve, for rewriting files.", Minimum = 0)] long Working,
+    [Described("The space that must stay free, as set by --disk-reserve.", Minimum = 0)] long Reserve,
+    [Described("The space that must be free in addition to the reserve, for rewriting files.", Minimum = 0)]
+        long Working,
     [Described(
-        "Whether free space fell below reserve plus working, and does not yet exceed that by an eighth of "
-            + "the reserve: then only writes that free space are accepted."
+        "Whether the disk is low on space, so that only writes that free space are "
+            + "accepted. It becomes true when free falls below reserve plus working, and false "
+            + "when free exceeds that sum by an eighth of the reserve."
     )]
         bool Low,
-    [Described("The log, the term and the vote.", Minimum = 0)] long Log,
-    [Described("The log's next file, kept ready.", Minimum = 0)] long Spare,
-    [Described("The rows with their history.", Minimum = 0)] long Rows,
-    [Described("The replica of the tables without a leader, with its log.", Minimum = 0)] long Copies,
+    [Described("The size of the Raft log, including the stored term and vote.", Minimum = 0)] long Log,
+    [Described("The size of the preallocated next file of the Raft log.", Minimum = 0)] long Spare,
+    [Described("The size of the rows, including their old revisions.", Minimum = 0)] long Rows,
+    [Described("The size of this node's replica of the leaderless tables, including its log.", Minimum = 0)]
+        long Copies,
     [Described("Snapshots that are being received, and files that only outgoing snapshots still use.", Minimum = 0)]
         long Snapshots,
-    [Described("Logs and stores that were set aside as damaged.", Minimum = 0)] long Aside,
-    [Described("The subfolder named backups.", Minimum = 0)] long Backups,
-    [Described("All else.", Minimum = 0)] long Other
+    [Described("The size of the logs and stores that were quarantined as corrupt.", Minimum = 0)] long Aside,
+    [Described("The size of the subdirectory named backups.", Minimum = 0)] long Backups,
+    [Described("The size of all other files.", Minimum = 0)] long Other
 );
 
-[Described("The backups that this node makes by itself; absent when it makes none.", Name = "Backup")]
+[Described("The status of this node's scheduled backups; absent if it makes none.", Name = "Backup")]
 internal sealed record BackupBody(
-    [Described("The folder, or the URL of the bucket.")] string Folder,
-    [Described("The newest one; absent while there is none.")] string? File,
+    [Described("The backup directory, or the URL of the bucket.")] string Folder,
+    [Described("The newest backup file; absent while there is none.")] string? File,
     [Described(Values = ["full", "increment"])] string? Kind,
     DateTime? At,
-    [Described("The revision that it reaches.")] long? Revision,
+    [Described("The last revision that the newest backup contains.")] long? Revision,
     long? Bytes,
-    [Described("When the next one is due.")] DateTime? Next,
-    [Described("Why the last try failed; null when it did not.")]
+    [Described("When the next backup is due.")] DateTime? Next,
+    [Described("Why the last backup attempt failed; null if it did not fail.")]
     [property: JsonIgnore(Condition = Never)]
         string? Error,
     [Described("Whether the backups are encrypted.")] bool Encrypted,
     [Described("The newest revision that this node's archive restores; absent without `--archive-every`.")]
         long? ArchivedRevision,
-    [Described("The age of the last moment at which the archive had everything.")] double? ArchiveLagSeconds,
+    [Described("The seconds since the archive was last fully up to date.")] double? ArchiveLagSeconds,
     [Described("The value of `--archive-every`.")] double? ArchiveEverySeconds,
     BackupUploadBody? Upload,
-    [Described("How many tables have no leader; absent for none. Segments lack them, so they are as old as `at`.")]
+    [Described(
+        "The number of leaderless tables; absent if there are none. Archive segments do not "
+            + "contain these tables, so they can be restored only as of `at`."
+    )]
         int? LeaderlessTables,
     [Described("Why old files were not removed after the last full backup; absent when they were.")]
         string? RemovalError
 );
 
-[Described("The full backup or increment that is being written; absent when there is none.", Name = "BackupUpload")]
+[Described("The full or incremental backup that is being written; absent when there is none.", Name = "BackupUpload")]
 internal sealed record BackupUploadBody(
     string File,
-    [Described("How much is written so far.", Minimum = 0)] long Bytes,
-    [Described("An estimate of its length; absent for an increment.", Minimum = 0)] long? ExpectedBytes
+    [Described("The bytes written so far.", Minimum = 0)] long Bytes,
+    [Described("The estimated size of the backup; absent for an incremental backup.", Minimum = 0)] long? ExpectedBytes
 );
 
 [Described(
-    "The requests for rows that clients sent to this node since its start, and how long "
-        + "they lately took. A forwarded request is counted on the node that forwarded it.",
+    "The requests for rows that clients sent to this node since its start, and their recent "
+        + "latency. A forwarded request is counted on the node that forwarded it.",
     Name = "Load"
 )]
 internal sealed record LoadBody(
@@ -158,8 +172,8 @@ internal sealed record LoadBody(
     [Described("Requests that write; null when there were none.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? Writes,
-    [Described("How many of both returned a status of 500 or more.", Minimum = 0)] long Failed,
-    [Described("How long the log's syncs took; null when there were none.")]
+    [Described("How many reads and writes returned a status of 500 or more.", Minimum = 0)] long Failed,
+    [Described("The latency of Raft log fsyncs; null if there were none.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? Syncs
 );

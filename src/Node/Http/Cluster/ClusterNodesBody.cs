@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Http;
 [Described("Every member's status, collected by one of them.", Name = "ClusterNodes")]
 internal sealed record ClusterNodesBody(
     [Described("The node that queried the members.")] string Node,
-    [Described("When it did, by its own clock: at most half a second ago.")] DateTimeOffset At,
+    [Described("When the node queried the members, by its own clock. This is at most half a second ago.")]
+        DateTimeOffset At,
     SurveyedMemberBody[] Nodes
 );
 
@@ -18,16 +19,19 @@ internal sealed record SurveyedMemberBody(
     string Id,
     [Described(Words = typeof(MemberRole))] string Role,
     [Described(IsUrl = true)] string Url,
-    [Described("How long its response took, in milliseconds.")] decimal TookMs,
-    [Described("Its response; absent when it gave none.", SchemaOf = typeof(ClusterBody))]
+    [Described("How long the member's response took, in milliseconds.")] decimal TookMs,
+    [Described(
+        "The member's response to GET /v1/cluster; absent if it did not respond.",
+        SchemaOf = typeof(ClusterBody)
+    )]
     [property: JsonConverter(typeof(RelayedJsonConverter))]
         byte[]? View,
-    [Described("With reports=true: its response to GET /v1/node.", SchemaOf = typeof(NodeBody))]
+    [Described("With reports=true: the member's response to GET /v1/node.", SchemaOf = typeof(NodeBody))]
     [property: JsonConverter(typeof(RelayedJsonConverter))]
         byte[]? Report,
-    [Described("With a report: how far its clock is ahead of this node's.")] decimal? ClockOffsetMs,
+    [Described("With a report: how far the member's clock is ahead of this node's.")] decimal? ClockOffsetMs,
     [Described("The uncertainty of clockOffsetMs.")] decimal? ClockDoubtMs,
-    [Described("Why there is no view; absent when there is one.")] string? Failure,
+    [Described("Why the member's status could not be fetched; absent if it was fetched.")] string? Failure,
     [Described("Present for a read replica.")] bool? Replica
 );
 

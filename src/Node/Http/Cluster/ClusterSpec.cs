@@ -19,7 +19,7 @@ internal static class ClusterSpec
         {
             Parameters =
             [
-                Parameter.InQuery("reports", Bool, "Adds each member's report of itself."),
+                Parameter.InQuery("reports", Bool, "Also returns each member's response to GET /v1/node."),
                 .. RequestHeaders.OfNode,
             ],
             Responses =
@@ -39,7 +39,10 @@ internal static class ClusterSpec
             Description = "Any node accepts this request.",
             Parameters = RequestHeaders.OfNode,
             Body = NodeNameBody("to", "The new leader; by default, the node whose log is most up to date."),
-            Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
+            Responses =
+            [
+                new(200, "The node in the response is now the leader.", Body.Json(ResponseJson.Default.LeadershipBody)),
+            ],
             Problems = [LeaderNotChanged, NoLeader],
         };
 
@@ -51,7 +54,10 @@ internal static class ClusterSpec
         {
             Parameters = RequestHeaders.OfNode,
             Body = NodeNameBody("to", "The candidate; the receiving node when none is named."),
-            Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
+            Responses =
+            [
+                new(200, "The node in the response is now the leader.", Body.Json(ResponseJson.Default.LeadershipBody)),
+            ],
             Problems = [LeaderNotChanged, NoLeader],
         };
 
@@ -61,10 +67,13 @@ internal static class ClusterSpec
             "Drains a node for maintenance: it transfers leadership, and starts no election until it is undrained."
         )
         {
-            Description = "It votes and replicates, and stays drained over restarts.",
+            Description = "A drained node still votes and replicates, and stays drained across restarts.",
             Parameters = RequestHeaders.OfNode,
-            Body = NodeNameBody("node", "The node; the receiving node when none is named."),
-            Responses = [new(200, "It is drained, and does not lead.", Body.Json(ResponseJson.Default.DrainedBody))],
+            Body = NodeNameBody("node", "The node to drain; by default, the node that receives the request."),
+            Responses =
+            [
+                new(200, "The node is drained, and is not the leader.", Body.Json(ResponseJson.Default.DrainedBody)),
+            ],
             Problems = [LeaderNotChanged, NoLeader],
         };
 
@@ -72,8 +81,8 @@ internal static class ClusterSpec
         new("undrainNode", "Lets a drained node lead again.")
         {
             Parameters = RequestHeaders.OfNode,
-            Body = NodeNameBody("node", "The node; the receiving node when none is named."),
-            Responses = [new(200, "It is not drained.", Body.Json(ResponseJson.Default.DrainedBody))],
+            Body = NodeNameBody("node", "The node to undrain; by default, the node that receives the request."),
+            Responses = [new(200, "The node is no longer drained.", Body.Json(ResponseJson.Default.DrainedBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
 

@@ -52,7 +52,8 @@ internal static class HealthPages
                     : health.Checks(probesDisk, maxStaleness, isStrict);
                 if (withSpeed)
                 {
-                    const string Why = "this node's disk has recently been much slower than those of a majority";
+                    const string Why =
+                        "this node's disk has recently been much slower than those of a majority of the nodes";
                     checks = [.. checks, new(Speed, call.Api.Consensus.IsSlow ? Why : null)];
                 }
 

@@ -64,5 +64,5 @@ internal static class LeadershipRequest
     }
 
     private static Problem Malformed(string name) =>
-        Problem.Malformed("body", $"the body is a JSON object such as {{\"{name}\":\"n2\"}}, or empty");
+        Problem.Malformed("body", $"the body must be a JSON object such as {{\"{name}\":\"n2\"}}, or empty");
 }

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes <c>/v1/members</c> for the OpenAPI document.</summary>
 internal static class MemberSpec
 {
-    private const string NodeZone = "A node announces its option --zone with this; empty for none.";
+    private const string NodeZone =
+        "The value of the node's --zone option, sent by the node itself; empty if it is not set.";
 
     private static readonly Schema _members = TypeSchema.Of(MembersJson.Default.MembersBody);
     private static readonly Schema _url = TypeSchema.OfMember(MembersJson.Default.MemberBody, "url");
@@ -26,7 +27,11 @@ internal static class MemberSpec
                 Required("id", Identifier),
                 Required("url", _url),
                 Required("peer", _peer),
-                Optional("promote", _promote, "How it gets a vote. By default, its node's --promote decides."),
+                Optional(
+                    "promote",
+                    _promote,
+                    "How the learner is promoted to a voter. By default, its node's --promote decides."
+                ),
                 Optional("role", Words("learner")),
                 Optional("replica", Bool, "A node with --replica sends true. It needs state version 8."),
                 Optional("nodeZone", Text, NodeZone)
@@ -41,24 +46,32 @@ internal static class MemberSpec
                 Optional("url", _url),
                 Optional("peer", _peer),
                 Optional("force", Bool, "With url or peer: moves the member even if the cluster loses its quorum."),
-                Optional("self", Bool, "A node sends true with its own url and peer, so that a clone is rejected."),
+                Optional(
+                    "self",
+                    Bool,
+                    "True when a node announces its own url and peer address. It "
+                        + "lets the cluster reject a clone of that node."
+                ),
                 Optional("role", WordsOf<MemberRole>()),
                 Optional("promote", _promote),
                 Optional("nodeZone", Text, NodeZone),
                 Optional(
                     "priority",
                     Int.AtLeast(0),
-                    "Up to 1000. The healthy voter with the highest priority leads. It needs state version 7."
+                    "The leadership priority, up to 1000. The healthy voter with the "
+                        + "highest priority leads. It needs state version 7."
                 ),
                 Optional(
                     "zone",
                     Identifier,
-                    "Its zone, for placed tables. Zone and weight change in a request of their own."
+                    "The member's zone, for sharded tables. Change zone and weight in "
+                        + "a separate request from the other fields."
                 ),
                 Optional(
                     "weight",
                     Int.AtLeast(0),
-                    "Its share of the partitions of placed tables, up to 10,000; 0 holds nothing."
+                    "The member's relative share of the partitions of sharded tables, "
+                        + "up to 10,000. With 0, it stores no partitions."
                 )
             )
             .Closed()
@@ -76,14 +89,14 @@ internal static class MemberSpec
         new("addMember", "Adds a member.")
         {
             Description =
-                "It begins as a learner, and is given a vote when it has caught up; "
-                + "retrying with the same addresses changes nothing.",
+                "The member starts as a learner, and is promoted to a voter when it has "
+                + "caught up; retrying with the same addresses changes nothing.",
             Parameters = RequestHeaders.OfLeader,
             Body = Body.Json(_newMember),
             Responses =
             [
                 new(201, "The member was added.", Body.Json(_members)),
-                new(200, "It was already a member.", Body.Json(_members)),
+                new(200, "The node was already a member.", Body.Json(_members)),
             ],
             Problems =
             [
@@ -118,10 +131,14 @@ internal static class MemberSpec
         };
 
     public static EndpointSpec FinishUpgrade() =>
-        new("finishUpgrade", "Raises the state version to the newest.")
+        new(
+            "finishUpgrade",
+            "Finishes an upgrade by raising the cluster's state version (its log entry format) to the newest."
+        )
         {
             Description =
-                "All voters must be up, and all members must run the newest version. Older ones can't run afterwards.",
+                "All voters must be up, and all members must run the newest version. "
+                + "Afterwards, members can't be downgraded to an older version.",
             Parameters = RequestHeaders.OfLeader,
             Responses = [new(200, "The cluster has the newest state version.", Body.Json(_members))],
             Problems = [ChangeInProgress, NotSupported, CommitTimeout],
@@ -136,7 +153,8 @@ internal static class MemberSpec
                 InQuery(
                     "dead",
                     Bool,
-                    "If the member does not respond, it is removed without a hand-over. Rows that only it has are lost."
+                    "If the member does not respond, removes it without first moving its rows of leaderless "
+                        + "tables to other members. Rows that only this member has are lost."
                 ),
                 .. RequestHeaders.OfLeader,
             ],

@@ -8,79 +8,95 @@ namespace RaftCluster.Node.Http;
 // The response of GET /v1/node and its parts. [Described] supplies the texts for OpenAPI. Null members are left out of
 // the JSON, except for those with JsonIgnore(Condition = Never). In these names, a "copy" is a node's replica of the
 // tables without a leader. A placed table is such a table whose partitions are each stored on only some members.
-[Described("A node's report of itself, for troubleshooting.", Name = "Node")]
+[Described("A node's diagnostic report, for troubleshooting.", Name = "Node")]
 internal sealed record NodeBody(
     string Node,
     string Version,
-    [Described("The newest version of the protocol between nodes that it supports.")] int Protocol,
+    [Described("The newest version of the peer protocol that the node supports.")] int Protocol,
     string Runtime,
     string System,
     int Processors,
     DateTimeOffset StartedAt,
-    [Described("The time on its clock.")] DateTimeOffset Now,
+    [Described("The current time on the node's clock.")] DateTimeOffset Now,
     [Described("The clock source that Linux uses.")] [property: JsonIgnore(Condition = Never)] string? ClockSource,
-    [Described("How long the log's syncs took. Each write waits for one.")]
+    [Described("The latency of Raft log fsyncs. Each write waits for one fsync.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? Sync,
     PeerBody[] Peers,
     HistoryBody History,
     [Described("Changes when the cluster is restored, recovered or recreated. Absent before the first write.")]
         string? Incarnation,
-    [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
+    [Described(
+        "The time of the cluster's first write, if known. Nodes that report different "
+            + "times have data from different incarnations of the cluster."
+    )]
         DateTimeOffset? FirstWriteAt,
-    [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
-    [Described("When a client last showed it a revision that the cluster has lost; null if none has since its start.")]
+    [Described("The time of the last write that the node has applied, if any.")] DateTimeOffset? LastWriteAt,
+    [Described(
+        "When a client last sent a revision that the cluster has lost; null "
+            + "if that has not happened since the node started."
+    )]
     [property: JsonIgnore(Condition = Never)]
         DateTimeOffset? LostPositionAt,
-    [Described("The damage that the last check of its files found; null for none.")]
+    [Described("The corruption that the last check of the node's files found; null if it found none.")]
     [property: JsonIgnore(Condition = Never)]
         string? Damage,
-    [Described("The members for which this leader has stopped holding its log, until they catch up.")]
+    [Described(
+        "The members that are so slow that this leader no longer retains "
+            + "Raft log entries for them, until they catch up."
+    )]
         string[] TooSlowMembers,
-    [Described("The routes and background tasks that have most recently met a bug, since its start.")]
+    [Described(
+        "The routes and background tasks that most recently failed with an internal error, since the node started."
+    )]
         InternalErrorBody[] InternalErrors,
     [Described("The first 100 indexes that have failed, each as TABLE/INDEX.")] string[] FailedIndexes,
-    [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
-    [Described("The certificate that it presents; null without TLS.")]
+    [Described("The replica of the leaderless tables, if there are any.")] OwnCopyBody? Copies,
+    [Described("The TLS certificate that the node presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]
         CertificateBody? Certificate,
-    [Described("How many different tokens its `--admin-token-file` has, if it has one.")] int? AdminTokenCount,
-    [Described("`token` and `cert`, while that `raftctl rotate` has not ended here.")] string[] UnfinishedRotations,
+    [Described("The number of distinct tokens in the node's `--admin-token-file`, if that option is set.")]
+        int? AdminTokenCount,
+    [Described("The rotations (`token`, `cert`) that `raftctl rotate` has not finished on this node.")]
+        string[] UnfinishedRotations,
     decimal ElectionTimeoutMs,
     decimal HeartbeatIntervalMs,
     decimal MaxClockSkewMs,
     // The limits on history, by age and by count. Null means no limit.
     [property: JsonIgnore(Condition = Never)] long? KeepHistoryMs,
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
-    [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
-    [Described("The two root budgets, memory and files, each followed by its pools.")] BudgetBody[] Budgets,
+    [Described("The heap size, from which the node's memory budgets are derived.")] long HeapBytes,
+    [Described(
+        "The node's two resource budgets, memory and open files, each followed by the pools into which it is divided."
+    )]
+        BudgetBody[] Budgets,
     [Described("The options that should be equal on all voters.")] Setting[] Settings,
-    [Described("The options that were specified at its start; values of secrets are (hidden).")]
+    [Described("The options that the node was started with. Secret values are shown as (hidden).")]
         Dictionary<string, string> Options
 );
 
 internal sealed record InternalErrorBody(
     [Described("The kind of request, or the background task.")] string Source,
-    [Described("Its last exception. The node's log has the stack.")] string Reason,
+    [Described("The last exception. The node's log has the stack trace.")] string Reason,
     DateTimeOffset At,
-    [Described("How often it has failed.")] long Count
+    [Described("How many times the request or task has failed.")] long Count
 );
 
 internal sealed record BudgetBody(
     string Name,
-    [Described("What it counts: bytes or files.")] string Unit,
+    [Described("The unit of the budget: bytes or files.")] string Unit,
     long Used,
-    [Described("The amount that is always available to it, whatever other pools use.")] long Guaranteed,
+    [Described("The amount that is always available to this pool, whatever other pools use.")] long Guaranteed,
     long Maximum,
-    [Described("How many reservations it has rejected since the node's start.")] long Rejected
+    [Described("How many reservations this pool has rejected since the node's start.")] long Rejected
 );
 
 internal sealed record PeerBody(
     string Id,
-    [Described("How long it took to respond to heartbeats; null when this node sent it none.")]
+    [Described("The member's heartbeat round-trip time; null if this node has sent it no heartbeats.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? RoundTrip,
-    [Described("Why this node can't connect to its peer port; null unless that is known to fail.")]
+    [Described("Why this node can't connect to the member's peer port; null unless that is known to fail.")]
     [property: JsonIgnore(Condition = Never)]
         string? LinkFailure
 );
@@ -96,8 +112,8 @@ internal sealed record OwnCopyBody(
     int Incomplete,
     double CompareEveryMs,
     CopyPeerBody[] Peers,
-    [Described("On the leader: the status of each placed table.")] PlacedBody[] Placed,
-    [Described("The files in its data folder with rows that it has set aside.")] string[] LostFiles
+    [Described("On the leader: the status of each sharded table.")] PlacedBody[] Placed,
+    [Described("The files in the node's data directory that contain quarantined rows.")] string[] LostFiles
 );
 
 internal sealed record PlacedBody(
@@ -105,7 +121,7 @@ internal sealed record PlacedBody(
     [Described("The number of partitions that are moving or waiting to move.")] int Unsettled,
     bool Paused,
     string[] Warnings,
-    [Described("The partitions of which the leader reaches no majority of the owners.")] int Unavailable
+    [Described("The number of partitions for which the leader can't reach a majority of the replicas.")] int Unavailable
 );
 
 /// <summary>
@@ -118,17 +134,18 @@ internal sealed record CertificateBody(
     string Subject,
     DateTime NotBefore,
     DateTime NotAfter,
-    [Described("The earliest end of the certificate and the CAs above it.")] DateTime ChainNotAfter,
-    [Described("The subject of the certificate with that end.")] string FirstToExpire,
+    [Described("The earliest expiry time among the certificate and the CAs in its chain.")] DateTime ChainNotAfter,
+    [Described("The subject of the certificate in the chain that expires first.")] string FirstToExpire,
     [Described("The SHA-256 of the public key of its CA; absent when that is not in `--tls-ca`.")] string? Authority,
-    [Described("The same for each CA in `--tls-ca`.")] string[] TrustedAuthorities,
-    [Described("The DNS names and IP addresses that it is for.")] string[] Names,
-    [Described("Why it can't use the TLS files that are on its disk now; absent when it can.")] string? FilesProblem
+    [Described("The SHA-256 of the public key of each CA in `--tls-ca`.")] string[] TrustedAuthorities,
+    [Described("The DNS names and IP addresses that the certificate is valid for.")] string[] Names,
+    [Described("Why the node can't use the TLS files that are on its disk now; absent when it can.")]
+        string? FilesProblem
 );
 
 [Described("The latency of an operation over its last 1,024 runs, in milliseconds.", Name = "Latency")]
 internal sealed record LatencyBody(
-    [Described("How often it was done since the node's start.", Minimum = 0)] long Count,
+    [Described("How many times the operation has run since the node started.", Minimum = 0)] long Count,
     decimal P50Ms,
     decimal P99Ms,
     decimal MaxMs

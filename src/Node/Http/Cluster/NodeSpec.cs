@@ -10,7 +10,11 @@ namespace RaftCluster.Node.Http;
 internal static class NodeSpec
 {
     // MayBeEmpty allows the parameter without a value, as in /readyz?verbose.
-    private static readonly Parameter _verbose = InQuery("verbose", Bool, "A line for each check.") with
+    private static readonly Parameter _verbose = InQuery(
+        "verbose",
+        Bool,
+        "Returns one line for each health check."
+    ) with
     {
         MayBeEmpty = true,
     };
@@ -18,7 +22,7 @@ internal static class NodeSpec
     private static readonly Parameter _exclude = InQuery(
         "exclude",
         ArrayOf(Text),
-        "A check that does not count; may be repeated. An unknown name excludes nothing."
+        "A health check to ignore; may be repeated. An unknown name excludes nothing."
     );
 
     public static EndpointSpec Get() =>
@@ -40,37 +44,50 @@ internal static class NodeSpec
                 ),
                 .. RequestHeaders.OfNode,
             ],
-            Responses = [new(200, "The lines.", Body.Of(Text, "text/plain"))],
+            Responses = [new(200, "The log lines.", Body.Of(Text, "text/plain"))],
         };
 
     public static EndpointSpec GetLive() =>
-        new("getLivez", "Whether the process works.")
+        new("getLivez", "Liveness check: whether the process is alive.")
         {
             Parameters = [_exclude, _verbose],
             Responses = [new(200, "The process is alive.", Body.Of(Text, "text/plain"))],
         };
 
     public static EndpointSpec GetReady() =>
-        new("getReadyz", "Whether the node can serve.")
+        new("getReadyz", "Readiness check: whether the node can serve requests.")
         {
             Parameters =
             [
                 _exclude,
                 _verbose,
-                InQuery("max-staleness", Period, "How far it may be behind a known leader; 5s for a read replica."),
-                InQuery("strict", Bool, "Applies that limit also while the node reaches no leader.") with
+                InQuery(
+                    "max-staleness",
+                    Period,
+                    "How far the node may lag behind a known leader and still be "
+                        + "ready. The default for a read replica is 5s."
+                ),
+                InQuery("strict", Bool, "Applies max-staleness even while the node can't reach a leader.") with
                 {
                     MayBeEmpty = true,
                 },
-                InQuery("leaderless", Bool, "Checks whether it can serve tables without a leader.") with
+                InQuery("leaderless", Bool, "Checks whether the node can serve leaderless tables.") with
                 {
                     MayBeEmpty = true,
                 },
-                InQuery("speed", Bool, "Also checks that its disk is not much slower than those of a majority.") with
+                InQuery(
+                    "speed",
+                    Bool,
+                    "Also checks that the node's disk is not much slower than those of a majority of the nodes."
+                ) with
                 {
                     MayBeEmpty = true,
                 },
-                InQuery("sites", Bool, "Also checks that this site is no standby, and not far behind another.") with
+                InQuery(
+                    "sites",
+                    Bool,
+                    "Also checks that this site is not a standby, and does not lag far behind another site."
+                ) with
                 {
                     MayBeEmpty = true,
                 },
@@ -91,7 +108,7 @@ internal static class NodeSpec
         new("getMetrics", "This node's metrics, for a Prometheus server.")
         {
             Description =
-                "Served in any state of the cluster. As OpenMetrics, with "
+                "Served in any state of the cluster. The format is OpenMetrics, with "
                 + "exemplars, when the request accepts application/openmetrics-text.",
             Parameters = RequestHeaders.OfNode,
             Responses =

@@ -39,12 +39,15 @@ internal static class NodeView
     {
         if (call.Caller is { IsLimited: true } limited)
         {
-            return call.RejectAsync(limited.OutOfScope("the log, which names others' keys, tokens and addresses"));
+            return call.RejectAsync(
+                limited.OutOfScope("the node's log, which contains other callers' keys, token names and addresses")
+            );
         }
 
         if (call.Caller is { IsRoleImplicit: true } user)
         {
-            var detail = $"the user '{user.Name}' was granted no role: grant it monitor to let it read the log";
+            var detail =
+                $"the user '{user.Name}' was granted no role: grant it the role monitor to let it read the log";
             return call.RejectAsync(new Problem(ProblemCode.Forbidden, detail));
         }
 
@@ -53,7 +56,9 @@ internal static class NodeView
         // By default, all lines that the node retains. Numbers.Read returns null for a value outside the range.
         if ((linesText is null ? LogRing.Capacity : Numbers.Read(linesText, 1, LogRing.Capacity)) is not { } lines)
         {
-            return call.RejectAsync(Problem.Malformed("lines", $"lines is an integer from 1 to {LogRing.Capacity}"));
+            return call.RejectAsync(
+                Problem.Malformed("lines", $"lines must be an integer from 1 to {LogRing.Capacity}")
+            );
         }
 
         if (call.Query.RejectUnknown("lines") is { } problem)

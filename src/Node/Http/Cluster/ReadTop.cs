@@ -25,12 +25,23 @@ internal static class ReadTop
                 Parameter.InQuery(
                     "minutes",
                     Schema.Int.Between(1, RequestTop.Minutes),
-                    "How far back; by default, the maximum."
+                    "How many minutes to look back; by default, the maximum."
                 ),
-                Parameter.InQuery("local", Schema.Bool, "Leaves out the other members."),
+                Parameter.InQuery(
+                    "local",
+                    Schema.Bool,
+                    "Reports only this node's requests, without those of the other members."
+                ),
                 .. RequestHeaders.OfNode,
             ],
-            Responses = [new(200, "The slowest and the busiest first.", Body.Json(ResponseJson.Default.TopBody))],
+            Responses =
+            [
+                new(
+                    200,
+                    "The requests, slowest first, and the keys, busiest first.",
+                    Body.Json(ResponseJson.Default.TopBody)
+                ),
+            ],
         };
 
     public static async ValueTask RespondAsync(Call call)
@@ -42,7 +53,7 @@ internal static class ReadTop
         if (problem is not null || (int?)asked is not { } minutes)
         {
             await call.RejectAsync(
-                problem ?? Problem.Malformed("minutes", $"minutes is an integer from 1 to {RequestTop.Minutes}")
+                problem ?? Problem.Malformed("minutes", $"minutes must be an integer from 1 to {RequestTop.Minutes}")
             );
             return;
         }

@@ -26,10 +26,7 @@ internal static class ConflictList
             ?? call.Query.RejectUnknown("table", "prefix", "start", "limit")
             ?? (
                 name.Length == 0
-                    ? Problem.Malformed(
-                        "table",
-                        "table is missing: the name of a shared table, or of one without a leader"
-                    )
+                    ? Problem.Malformed("table", "table is missing: specify the name of a shared or leaderless table")
                     : TableChecks.Check("table", name)
             );
         return problem is not null
@@ -46,7 +43,7 @@ internal static class ConflictList
 
         if (Numbers.Read(text, min: 1, max: MaxRows) is not { } specified)
         {
-            return Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'");
+            return Problem.Malformed("limit", $"limit must be an integer from 1 to {MaxRows}, not '{text}'");
         }
 
         limit = (int)specified;

@@ -12,25 +12,29 @@ internal static class ConflictSpec
     private static readonly Schema _version = Named(
         "RowVersion",
         ObjectOf(
-                Required("id", Text, "Its name among the row's versions."),
-                Required("site", Text.OrNull(), "The cluster that wrote it; null while that has no name."),
+                Required("id", Text, "The id of this version, unique within the row."),
+                Required(
+                    "site",
+                    Text.OrNull(),
+                    "The site (cluster) that wrote this version; null while that site has no name."
+                ),
                 Required("time", Timestamp),
                 Required("value", Any, "The row; null when it was removed."),
                 Optional("deleted", Bool, "Whether the row was removed. It is left out when it was not."),
                 Optional(
                     "ttlMs",
                     Long,
-                    "Without a leader: the milliseconds that are left, "
-                        + "or 0 if it stays although the table has a default ttl."
+                    "In a leaderless table: the milliseconds until the version expires, or 0 if "
+                        + "it never expires although the table has a default ttl."
                 ),
                 Required(
                     "state",
                     WordsOf<VersionState>(),
-                    "current: the only version. open: one of several, until a write replaces them. lost: "
-                        + "a later write won."
+                    "current: the only version. open: one of several conflicting versions, "
+                        + "until a write replaces them. lost: a later write won."
                 )
             )
-            .Described("A version of a row whose writers may not have known of each other.")
+            .Described("One version of a row that may have been written concurrently.")
     );
 
     private static readonly Schema _openConflicts = Named(
@@ -44,7 +48,7 @@ internal static class ConflictSpec
                         Required(
                             "context",
                             Text,
-                            "The value of Raft-Resolve with which a write replaces the open versions."
+                            "The value to send as Raft-Resolve in a write that replaces the conflicting versions."
                         ),
                         Required("versions", ArrayOf(_version))
                     )
@@ -57,8 +61,8 @@ internal static class ConflictSpec
     public static EndpointSpec List() =>
         new(
             "getConflicts",
-            "Lists the rows of a shared table, or of one without a leader, that have "
-                + "open conflicts or versions that lost, as the node that responds has them."
+            "Lists the rows of a shared or leaderless table that have unresolved conflicts, or "
+                + "versions that lost a conflict, as seen by the responding node."
         )
         {
             Parameters =

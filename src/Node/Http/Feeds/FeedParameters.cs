@@ -85,7 +85,10 @@ internal static class FeedParameters
             || Numbers.Read(number, 1, long.MaxValue) is not { } revision
         )
         {
-            return Problem.Malformed("resume", "resume goes with from=0, and is REVISION/TABLE/KEY of the last row");
+            return Problem.Malformed(
+                "resume",
+                "resume requires from=0, and must be the REVISION/TABLE/KEY of the last row received"
+            );
         }
 
         position = new SnapshotPosition(revision, table, Encoding.Latin1.GetBytes(key));
@@ -98,7 +101,10 @@ internal static class FeedParameters
         isDebezium = format == "debezium";
         return format is null or "json" or "debezium"
             ? null
-            : Problem.Malformed("format", "format is json or debezium; only a subscription's push sends CloudEvents");
+            : Problem.Malformed(
+                "format",
+                "format must be json or debezium; CloudEvents are available only from a subscription's webhook"
+            );
     }
 
     private static Problem? ReadFrom(in QueryParameters query, out long? from)
@@ -111,7 +117,7 @@ internal static class FeedParameters
 
         from = Numbers.Read(text, 0, long.MaxValue);
         return from is null
-            ? Problem.Malformed("from", "from is not a revision: an integer is expected, 0 for all rows first")
+            ? Problem.Malformed("from", "from must be a revision number, or 0 to receive all current rows first")
             : null;
     }
 
@@ -136,9 +142,9 @@ internal static class FeedParameters
         {
             return Problem.Malformed(
                 HeaderNames.LastEventId,
-                $"Last-Event-ID is of another history: this is {history}, "
-                    + $"begun from a backup or by a recovery, and may hold other "
-                    + "things under the same revision; start again, with from=0 for all rows"
+                "Last-Event-ID belongs to another history (incarnation) of the cluster: this is "
+                    + $"{history}, and after a restore or a recovery the same revision can refer to different "
+                    + "changes; restart the feed with from=0 to receive all rows"
             );
         }
 
@@ -163,7 +169,7 @@ internal static class FeedParameters
             ? null
             : Problem.Malformed(
                 "table",
-                $"table has {length} bytes: a table's name has 1 to {FieldLimits.MaximumTableLength}"
+                $"table has {length} bytes: a table's name must have 1 to {FieldLimits.MaximumTableLength} bytes"
             );
     }
 
@@ -180,7 +186,7 @@ internal static class FeedParameters
         return Array.Find(names, name => !Array.Exists(_operations, known => known.Name == name)) is { } unknown
             ? Problem.Malformed(
                 "op",
-                $"op is a list of {string.Join(", ", _operations.Select(known => known.Name))}, not '{unknown}'"
+                $"op must be a list of {string.Join(", ", _operations.Select(known => known.Name))}, not '{unknown}'"
             )
             : null;
     }

@@ -13,8 +13,8 @@ internal static class FeedSpec
     private static readonly Schema _row = AnyObject
         .OrNull()
         .Described(
-            "null for none; the row itself for a JSON row of a table; otherwise its "
-                + "value and content type. null also where it was dropped from the history."
+            "The row itself for a JSON row of a table; otherwise its value and content type. It "
+                + "is null if there is no row, or if that revision was compacted."
         );
 
     /// <summary>
@@ -30,7 +30,7 @@ internal static class FeedSpec
             CommonSpec.Key64,
             Required("before", _row),
             Required("after", _row),
-            Optional("lease", Long, "The lease that the row is attached to, if it is."),
+            Optional("lease", Long, "The lease that the row is attached to, if any."),
             CommonSpec.AsText("lease"),
             Optional("site", Text, "In a shared table: the site that wrote the change."),
             Optional("revision", Long, "With snapshot: the revision of the row's last change.")
@@ -66,7 +66,7 @@ internal static class FeedSpec
         "ChangeBatch",
         ObjectOf(
             Required("events", ArrayOf(AnyOf(_changeEvent, _envelope))),
-            Required("next", Long, "Where the next batch begins.")
+            Required("next", Long, "The revision at which the next batch begins.")
         )
     );
 
@@ -97,7 +97,7 @@ internal static class FeedSpec
     );
 
     public static EndpointSpec Follow() =>
-        new("followChanges", "Follows what each transaction did to which row.")
+        new("followChanges", "Streams the row changes of each transaction, as a change feed.")
         {
             Parameters =
             [
@@ -111,8 +111,9 @@ internal static class FeedSpec
                 InHeader(
                     HeaderNames.LastEventId,
                     Text.Matching("^[0-9]+(@[0-9]+-[0-9a-f]{8})?$"),
-                    "The id of the last event that was seen: the feed continues after it, whatever from says. One "
-                        + "of another history is rejected: after a backup was restored, ids are of the new epoch."
+                    "The id of the last event that was seen: the feed continues after it, "
+                        + "and from is ignored. An id from another incarnation of the cluster, "
+                        + "such as from before a restore, is rejected."
                 ),
                 InQuery("table", Text, "Only changes of this table; kv is the table of /v1/kv."),
                 InQuery("prefix", Text, "Only changes of keys with this prefix."),
@@ -124,8 +125,8 @@ internal static class FeedSpec
                 InQuery(
                     "format",
                     Words("json", "debezium").Default("json"),
-                    "debezium: each change is an event of its own, in Debezium's envelope. Lines are then the default, "
-                        + "and have no notices between them."
+                    "debezium: each change is an event of its own, in Debezium's envelope. The default media "
+                        + "type is then NDJSON, without progress or other notices between the events."
                 ),
                 InQuery(
                     "key-column",
@@ -141,14 +142,15 @@ internal static class FeedSpec
                 InHeader(
                     "Accept",
                     Text,
-                    "text/event-stream (default), application/x-ndjson: a feed without an end. "
-                        + "application/json: one batch, of the events that are there or that come within the wait. "
-                        + "With the parameter session=true, a stream announces session tokens that cover its events."
+                    "text/event-stream (default), application/x-ndjson: an endless stream. application/json: "
+                        + "one batch of the events that are available or that arrive within the wait time. With the "
+                        + "parameter session=true, a stream announces session tokens that cover its events."
                 ),
                 InHeader(
                     HeaderNames.Consistency,
                     Text,
-                    "With session, a feed without from, or from 0, starts once the node has what Raft-Session names."
+                    "With the value session, a feed that omits from or has from=0 starts only "
+                        + "after the node has caught up with the Raft-Session token."
                 ),
                 .. RequestHeaders.OfNode,
             ],
@@ -156,18 +158,14 @@ internal static class FeedSpec
             [
                 new(
                     200,
-                    "Every event is one transaction, "
-                        + "complete except for the changes that the filters leave out, in the order "
-                        + "of revisions, from this node's own history. Server-Sent Events: "
-                        + "event change with the revision as "
-                        + "its id (and, from epoch 2 on, followed by a mark that identifies the history); "
-                        + "progress, at least every 10 s, "
-                        + "with the revision that the feed has reached; closed, "
-                        + "when the reader does not keep up or the node "
-                        + "stops, with next, the revision to continue from; error, with a problem, "
-                        + "when what comes next was "
-                        + "compacted. Lines carry only the data; progress, "
-                        + "closed and error have their name in the member event.",
+                    "Each event is one transaction, without the changes that the filters exclude. Events come "
+                        + "in revision order, from this node's own history. There are four types of Server-Sent "
+                        + "Events. A change event has the revision as its id (from epoch 2 on, with a suffix that "
+                        + "identifies the cluster's incarnation). A progress event comes at least every 10 s, with "
+                        + "the revision that the feed has reached. A closed event comes when the reader does not "
+                        + "keep up or the node stops; its field next is the revision to continue from. An error "
+                        + "event, with a problem, comes when the next revision was compacted. NDJSON lines carry "
+                        + "only the data; progress, closed and error lines have their type in the field event.",
                     Body.Of(Text, "text/event-stream")
                         .OrLinesOf(OneOf(_changeEvent, _envelope, _notice))
                         .Or(Body.Json(_changeBatch)),
@@ -175,9 +173,9 @@ internal static class FeedSpec
                 ),
                 new(
                     204,
-                    "Nothing came within the wait (application/json only).",
+                    "No event arrived within the wait time (application/json only).",
                     Body: null,
-                    new Header(HeaderNames.Next, Long, "Where the next batch begins."),
+                    new Header(HeaderNames.Next, Long, "The revision at which the next batch begins."),
                     _tableAbsent
                 )
                 {

@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Http.Feeds;
 /// </param>
 internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 {
-    private const string SlowDetail = "this reader does not keep up: resume where it ended";
+    private const string SlowDetail =
+        "the client reads the feed too slowly: reconnect and resume after the last event received";
 
     private readonly ChangeHub _hub = call.Api.Feeds;
     private volatile bool _progressIsDue;
@@ -49,13 +50,13 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             if (_hub.IsStopping)
             {
                 _hub.ClosedStopping.Add();
-                await EndAsync("stopping", "the node stops: resume at another node");
+                await EndAsync("stopping", "the node is shutting down: resume the feed on another node");
                 return;
             }
 
             if (withdrawn.IsCancellationRequested)
             {
-                await EndAsync("stalled", "the node's disk is stalled: resume at another node");
+                await EndAsync("stalled", "the node's disk is stalled: resume the feed on another node");
                 return;
             }
 

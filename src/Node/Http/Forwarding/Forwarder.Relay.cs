@@ -22,7 +22,8 @@ internal sealed partial class Forwarder
 
     private static readonly Problem _headTooLong = new(
         ProblemCode.TooLarge,
-        $"the address and the headers have more than {MaxHeadLength} bytes, too many to forward; nothing was done",
+        $"the URL and the headers have more than {MaxHeadLength} bytes, too "
+            + "many to forward to another node; nothing was done",
         "address"
     )
     {

@@ -155,7 +155,7 @@ internal sealed partial class Forwarder : IDisposable
         catch (Exception failed) when (failed is WebSocketException or OperationCanceledException)
         {
             socket.Dispose();
-            var why = $"the leader, {leader.Id}, does not respond, or runs a version without documents";
+            var why = $"the leader, {leader.Id}, does not respond, or runs a version that does not support documents";
             return (null, new Problem(ProblemCode.NoLeader, why) { Retryable = true });
         }
     }

@@ -108,7 +108,7 @@ internal static class IndexEndpoint
 
     private static Problem? RejectOptions(Call call) =>
         call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about a row or a table; an index has no entity tag")
+            ? Problem.Malformed(header, $"{header} is not allowed on an index, because an index has no ETag")
             : call.Query.RejectUnknown();
 
     private static Problem? ReadBody(JsonElement json, string table, string name, out Operation.DefineIndex define)
@@ -140,7 +140,7 @@ internal static class IndexEndpoint
             showsKeys ? [.. index.Duplicates.Select(static key => Encoding.UTF8.GetString(key))] : null,
             DuplicateGroups: null,
             index.State == IndexState.Failed
-                ? ["the index has failed, so it serves no read and rejects no duplicate"]
+                ? ["the index has failed, so it can't serve reads and does not enforce uniqueness"]
                 : null
         );
     }
@@ -152,9 +152,12 @@ internal sealed record IndexBody(
     IReadOnlyList<string> Columns,
     bool Unique,
     [Described(Words = typeof(IndexState))] string State,
-    [Described("Its entries, one for each row. While it is built, this is the progress.")] long Rows,
-    [Described("The bytes of its entries.")] long Bytes,
-    [Described("Why it failed.")] string? Error,
+    [Described(
+        "The number of index entries, one for each row. While the index is being built, this shows the progress."
+    )]
+        long Rows,
+    [Described("The size of the index entries, in bytes.")] long Bytes,
+    [Described("Why the index failed.")] string? Error,
     [Described("For administrators: the keys of two rows with the same values, if it failed for that reason.")]
         IReadOnlyList<string>? Duplicates,
     [Described("With duplicates=true: about 1,000 keys at most, grouped by their rows' values.")]
@@ -165,10 +168,13 @@ internal sealed record IndexBody(
 [Described("The indexes of a table, by name.", Name = "Indexes")]
 internal sealed record IndexListBody(IReadOnlyList<IndexBody> Items);
 
-[Described("An index is right if nothing is missing or extra.", Name = "IndexVerification")]
+[Described(
+    "The result of verifying an index. The index is consistent if missing and extra are both 0.",
+    Name = "IndexVerification"
+)]
 internal sealed record IndexVerifiedBody(
     long Revision,
-    [Described("The rows of the table.")] long Rows,
-    [Described("The rows without their entry.")] long Missing,
-    [Described("The entries without their row.")] long Extra
+    [Described("The number of rows in the table.")] long Rows,
+    [Described("The number of rows that have no index entry.")] long Missing,
+    [Described("The number of index entries that have no row.")] long Extra
 );

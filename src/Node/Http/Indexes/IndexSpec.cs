@@ -10,7 +10,11 @@ namespace RaftCluster.Node.Http.Indexes;
 /// <summary>Describes <c>/v1/tables/{table}/indexes</c> for the OpenAPI document.</summary>
 internal static class IndexSpec
 {
-    private static readonly Parameter _name = InPath("index", Text, "The index's name, which has a table's form.");
+    private static readonly Parameter _name = InPath(
+        "index",
+        Text,
+        "The index's name. The rules for table names apply."
+    );
 
     public static Field[] Members =>
         [
@@ -60,8 +64,8 @@ internal static class IndexSpec
             Body = Body.Json(ObjectOf(Members)),
             Responses =
             [
-                new(201, "The index is new.", OneIndex, Replayed),
-                new(200, "The index existed. One that had failed is built again.", OneIndex, Replayed),
+                new(201, "The index was created.", OneIndex, Replayed),
+                new(200, "The index already existed. If it had failed, it is rebuilt.", OneIndex, Replayed),
                 CommonSpec.Accepted,
             ],
             Problems = [TableAbsent, NoSuchIndex, TableConflict, NotSupported, DiskFull],
@@ -71,7 +75,11 @@ internal static class IndexSpec
         new("deleteIndex", "Removes an index.")
         {
             Parameters = [CommonSpec.TableName, _name, .. RequestHeaders.OfWrites],
-            Responses = [new(200, "It was removed.", Body.Json(CommonSpec.DeletedRow), Replayed), CommonSpec.Accepted],
+            Responses =
+            [
+                new(200, "The index was removed.", Body.Json(CommonSpec.DeletedRow), Replayed),
+                CommonSpec.Accepted,
+            ],
             Problems = [TableAbsent, NoSuchIndex, NotSupported],
         };
 

@@ -52,7 +52,8 @@ internal static class GrantLease
         if (reader.Fault is not null || ttl is null)
         {
             return Rejections.OfInput(
-                reader.Fault ?? new ValidationError("ttl", "is missing: how long the lease lasts without a renewal")
+                reader.Fault
+                    ?? new ValidationError("ttl", "is missing: specify how long the lease lasts without a renewal")
             );
         }
 

@@ -18,7 +18,7 @@ internal static class LeasePath
             max: long.MaxValue
         );
         id = number ?? 0;
-        return number is null ? Problem.Malformed("id", "id is not a lease: an integer from 1 is expected") : null;
+        return number is null ? Problem.Malformed("id", "id must be a lease id, which is a positive integer") : null;
     }
 
     /// <summary>
@@ -30,14 +30,18 @@ internal static class LeasePath
     {
         if (options.Condition is { } header)
         {
-            return Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag");
+            return Problem.Malformed(
+                header,
+                $"{header} is not allowed on a lease or a lock, because they have no ETag"
+            );
         }
 
         if (options.Durability == Consensus.Durability.Leader)
         {
             return Problem.Malformed(
                 HeaderNames.Durability,
-                "a change of a lease or a lock must not be lost: use quorum or all"
+                "durability 'leader' is not allowed, because a change to a lease "
+                    + "or a lock must not be lost: use quorum or all"
             );
         }
 

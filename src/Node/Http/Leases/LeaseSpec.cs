@@ -29,28 +29,29 @@ internal static class LeaseSpec
         ObjectOf(
             Required("revision", Long),
             Required("deleted", Exactly(true)),
-            Required("rows", Long, "How many rows were removed with it.")
+            Required("rows", Long, "How many rows were removed with the lease.")
         )
     );
 
     public static EndpointSpec Grant() =>
         new(
             "grantLease",
-            "Creates a lease: rows put on it, and locks acquired with it, last as long as a client keeps it alive."
+            "Creates a lease: rows attached to it, and locks acquired with "
+                + "it, last as long as a client keeps it alive."
         )
         {
             Parameters = RequestHeaders.OfWrites,
             Body = Body.Json(
                 ObjectOf(
-                    Required("ttl", Period, $"How long it lasts without a keep-alive: {CommonSpec.TtlRange}."),
-                    Optional("owner", Text, $"For people to read: up to {LeaseRecord.MaximumOwnerLength} bytes.")
+                    Required("ttl", Period, $"How long the lease lasts without a keep-alive: {CommonSpec.TtlRange}."),
+                    Optional("owner", Text, $"A human-readable label of up to {LeaseRecord.MaximumOwnerLength} bytes.")
                 )
             ),
             Responses =
             [
                 new(
                     201,
-                    "The lease; its id is the revision that made it, plus an offset after a restore or a recovery.",
+                    "The lease; its id is the revision that created it, plus an offset after a restore or a recovery.",
                     Body.Json(_lease),
                     Location,
                     Replayed
@@ -73,7 +74,8 @@ internal static class LeaseSpec
                 InQuery(
                     "ids",
                     Text,
-                    $"Only the times of these leases: up to {LeaseListing.MaxIds}, with commas between them."
+                    "Returns only the times of the leases with these ids: a "
+                        + $"comma-separated list of up to {LeaseListing.MaxIds}."
                 ),
                 .. RequestHeaders.OfLeader,
             ],
@@ -109,12 +111,12 @@ internal static class LeaseSpec
     public static EndpointSpec End() =>
         new(
             "endLease",
-            "Ends a lease: its rows are removed, its locks go to the next waiters, "
+            "Revokes a lease: its rows are removed, its locks go to the next waiters, "
                 + "and it leaves all lock queues; all in one revision."
         )
         {
             Parameters = [_id, .. RequestHeaders.OfWrites],
-            Responses = [new(200, "It has ended.", Body.Json(_leaseEnded), Replayed)],
+            Responses = [new(200, "The lease was revoked.", Body.Json(_leaseEnded), Replayed)],
             Problems = [LeaseAbsent, NotHome],
         };
 }

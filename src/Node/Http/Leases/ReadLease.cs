@@ -48,7 +48,7 @@ internal sealed record LeaseStateBody(
     string? Owner,
     IEnumerable<LeasedRowBody> Rows,
     IEnumerable<string> Locks,
-    [Described("Whether there are more than the 1,000 that are listed.")] bool More
+    [Described("Whether the lease has more rows and locks than the 1,000 that are listed.")] bool More
 );
 
 /// <summary>A row on the lease. A key that is not UTF-8 is also given as base64.</summary>

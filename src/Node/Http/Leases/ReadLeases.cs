@@ -23,14 +23,16 @@ internal static class ReadLeases
         var first = start is null ? null : Numbers.Read(start, 1, long.MaxValue);
         if (start is not null && first is null)
         {
-            return call.RejectAsync(Problem.Malformed("start", "start is not a lease: an integer from 1 is expected"));
+            return call.RejectAsync(
+                Problem.Malformed("start", "start must be a lease id, which is a positive integer")
+            );
         }
 
         var pageSize = limit is null ? LeaseListing.MaxPageSize : Numbers.Read(limit, 1, LeaseListing.MaxPageSize);
         if (pageSize is not { } max)
         {
             return call.RejectAsync(
-                Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MaxPageSize}")
+                Problem.Malformed("limit", $"limit must be an integer from 1 to {LeaseListing.MaxPageSize}")
             );
         }
 
@@ -48,8 +50,8 @@ internal static class ReadLeases
             return call.RejectAsync(
                 Problem.Malformed(
                     "ids",
-                    $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, "
-                        + $"and go without start and limit"
+                    $"ids must be a comma-separated list of 1 to {LeaseListing.MaxIds} "
+                        + "lease ids, and can't be combined with start or limit"
                 )
             );
         }

@@ -49,7 +49,9 @@ internal sealed class MeteredHeads(PipeReader input, TrackedConnection connectio
         var bytes = 2 * (_longestLine + Math.Min(_consumed, MaxHeadersLength));
         if (connection.Input?.TryResize(Math.Max(0, bytes - UnreadBytes.UnchargedBytes)) == false)
         {
-            connection.Abort(new ConnectionAbortedException("the node has no memory for a long head of a request"));
+            connection.Abort(
+                new ConnectionAbortedException("the node has no memory left for a request with large headers")
+            );
         }
 
         return default;

@@ -59,19 +59,16 @@ internal static class LockSpec
         new("acquireLock", "Acquires a lock, or waits for it in a fair queue.")
         {
             Description =
-                "fence increases with every grant: send it as Raft-Fence with each write under the lock. "
-                + "The lock is held as long as "
-                + "its lease lives: PUT /v1/leases/{lease} renews that. "
-                + "The position in the queue is replicated: the open request keeps it, and when "
-                + "the connection or a node fails, the same owner retries and continues from there. "
-                + "A request that ends without the lock loses its "
-                + "position: at once when its wait times out, a second later when its client has left. "
-                + "Requesting a lock that the same owner "
-                + "holds renews its lease for the full original ttl, which the response "
-                + "reports. Under an Idempotency-Key a lock is acquired once: sent again, "
-                + "the request returns 200 as long as that grant "
-                + "lasts, and then 409: held, or conflict if the lock is free. "
-                + "A request that was rejected is run again.",
+                "The fencing token, fence, increases with every grant: send it as Raft-Fence with each write "
+                + "under the lock. The lock is held until its lease ends; renew the lease with PUT "
+                + "/v1/leases/{lease}. The position in the queue is replicated, and is kept while the request is "
+                + "open. If the connection or a node fails, a retry by the same owner continues from that "
+                + "position. A request that ends without the lock loses its position: at once when its wait "
+                + "times out, or a second after its client disconnects. Requesting a lock that the same owner "
+                + "holds renews its lease for the full original ttl, which the response reports. With an "
+                + "Idempotency-Key, a lock is acquired only once: a retry returns 200 as long as that grant "
+                + "lasts, and afterwards 409 (held, or conflict if the lock is free). A retry of a rejected "
+                + "request is executed again.",
             Parameters =
             [
                 _name,
@@ -84,25 +81,24 @@ internal static class LockSpec
                 InQuery(
                     "wait",
                     Period,
-                    $"How long to wait for it when another holds it, up to {Duration.Format(RequestOptions.MaxWait)}; "
-                        + "if omitted, the request does not wait. The commit has a time limit of its own."
+                    "How long to wait for the lock when another owner holds it, up to "
+                        + $"{Duration.Format(RequestOptions.MaxWait)}; if omitted, the request does "
+                        + "not wait. The commit has a time limit of its own."
                 ),
                 InQuery(
                     "owner",
                     Text,
-                    $"The owner's name: up to {LeaseRecord.MaximumOwnerLength} bytes. "
-                        + $"A request under the same name finds "
-                        + "the lock, or its position in the queue. If omitted, it is the Idempotency-Key, "
-                        + "or else a generated name."
+                    $"The owner's name: up to {LeaseRecord.MaximumOwnerLength} bytes. A request with "
+                        + "the same owner keeps that owner's lock or position in the queue. If omitted, it "
+                        + "is the Idempotency-Key, or else a generated name."
                 ),
                 InQuery(
                     "guard",
                     ArrayOf(Text),
-                    "Keys that begin with this can be written only with the fence of this lock's "
-                        + $"present holder, until the guard is dropped; "
-                        + $"may be specified up to {LockRequests.MaxGuards} times."
+                    "Keys with this prefix can be written only with the fencing token of this lock's current "
+                        + $"holder, until the guard is dropped; may be specified up to {LockRequests.MaxGuards} times."
                 ),
-                InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table of those keys."),
+                InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table that contains the guarded keys."),
                 .. RequestHeaders.OfWrites,
             ],
             Responses = [new(200, "The owner holds the lock.", Body.Json(ResponseJson.Default.LockHeldBody), Replayed)],
@@ -116,10 +112,19 @@ internal static class LockSpec
             Parameters =
             [
                 _name,
-                InQuery("owner", Text, "The owner that must hold it, or that leaves its queue."),
-                InQuery("fence", Long, "The fence it must be held with, as a number."),
-                InQuery("force", Bool, "Releases it, whichever owner holds it."),
-                InQuery("guard", Exactly("drop"), "drop: everybody may write the guarded rows afterwards."),
+                InQuery(
+                    "owner",
+                    Text,
+                    "Releases the lock only if this owner holds it. If this owner is waiting, it leaves the queue."
+                ),
+                InQuery("fence", Long, "Releases the lock only if it is held with this fencing token (a number)."),
+                InQuery("force", Bool, "Releases the lock, whichever owner holds it."),
+                InQuery(
+                    "guard",
+                    Exactly("drop"),
+                    "drop: also removes the lock's guards, so that the guarded rows "
+                        + "can be written without a fencing token."
+                ),
                 .. RequestHeaders.OfWrites,
             ],
             Responses = [new(200, "The lock was released.", Body.Json(_lockReleased), Replayed)],

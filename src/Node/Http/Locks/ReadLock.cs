@@ -41,7 +41,8 @@ internal static class ReadLock
 }
 
 [Described(
-    "owner, lease and since are absent when it is not held; fence is then the last one given.",
+    "The state of a lock. If it is not held, owner, lease and since are "
+        + "absent, and fence is the last fencing token issued.",
     Name = "LockState"
 )]
 internal sealed record LockStateBody(
@@ -51,7 +52,7 @@ internal sealed record LockStateBody(
     [Described(IsTimestamp = true)] string? Since,
     long Fence,
     IEnumerable<Guard> Guard,
-    [Described("In the order they are served.")] IEnumerable<WaiterBody> Waiters,
+    [Described("The waiters, in the order in which they will get the lock.")] IEnumerable<WaiterBody> Waiters,
     long Revision
 );
 

@@ -24,7 +24,7 @@ internal static class ReadLocks
         var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, min: 1, MaxPageSize) : MaxPageSize;
         problem =
             problem
-            ?? (limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}") : null)
+            ?? (limit is null ? Problem.Malformed("limit", $"limit must be an integer from 1 to {MaxPageSize}") : null)
             ?? call.Query.RejectUnknown(_parameters)
             // As for leases, a condition on an entity tag and a response before the commit make no sense.
             ?? LeasePath.RejectOptions(call.Options);
@@ -53,10 +53,10 @@ internal static class ReadLocks
 internal sealed record LockListBody(
     long Revision,
     IEnumerable<ListedLockBody> Items,
-    [Described("start of the next page; absent on the last one.")] string? Next
+    [Described("The value of start for the next page; absent on the last page.")] string? Next
 );
 
-[Described("owner, lease and since are absent when it is not held.")]
+[Described("owner, lease and since are absent when the lock is not held.")]
 internal sealed record ListedLockBody(
     string Name,
     string? Owner,
@@ -64,5 +64,5 @@ internal sealed record ListedLockBody(
     [Described(IsTimestamp = true)] string? Since,
     long Fence,
     IEnumerable<Guard> Guard,
-    [Described("How many wait for it.")] int Waiting
+    [Described("The number of waiters for the lock.")] int Waiting
 );

@@ -53,9 +53,13 @@ internal static class ReleaseLock
         }
 
         fence = Numbers.Read(text, min: 1, max: long.MaxValue) ?? 0;
-        return fence == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
+        return fence == 0
+            ? Problem.Malformed("fence", "fence must be a fencing token, which is a positive integer")
+            : null;
     }
 
     private static Problem? CheckGuard(IReadOnlyList<string> guard) =>
-        guard is [] or ["drop"] ? null : Problem.Malformed("guard", "guard is 'drop' when a lock is released");
+        guard is [] or ["drop"]
+            ? null
+            : Problem.Malformed("guard", "guard must be 'drop' or omitted when releasing a lock");
 }

@@ -47,8 +47,8 @@ internal static class CommonSpec
     public static readonly Parameter N = InQuery(
             "n",
             OneOf(Int.AtLeast(1), Words("all")),
-            "For a table without a leader: how many replicas the client expects. "
-                + "Any other number than that of the voters is rejected."
+            "For a leaderless table: how many replicas the client expects. A "
+                + "value other than the number of voters is rejected."
         )
         .SharedAs("N");
 
@@ -57,13 +57,13 @@ internal static class CommonSpec
     public static readonly Field Created = Optional(
         "created",
         Long,
-        "For a table without a leader: the revision that made the row."
+        "For a leaderless table: the revision that created the row."
     );
 
     public static readonly Field Expires = Optional(
         "expires",
         Timestamp,
-        "For a table without a leader: when the row expires."
+        "For a leaderless table: when the row expires."
     );
 
     public static readonly Schema Written = Named(
@@ -71,8 +71,12 @@ internal static class CommonSpec
         ObjectOf(
             Required("revision", Long),
             Required("version", Long),
-            Optional("lease", Long, "The lease the row is on, if the request specified one."),
-            Optional("sums", ArrayOf(Number), "For steps that add: each sum after its step, as this node knows it."),
+            Optional("lease", Long, "The lease that the row is attached to, if the request specified one."),
+            Optional(
+                "sums",
+                ArrayOf(Number),
+                "For a PATCH with add steps: the value of each sum column after its step, as seen by this node."
+            ),
             Created,
             Expires
         )
@@ -90,7 +94,8 @@ internal static class CommonSpec
             Required(
                 "deleted",
                 OneOf(Exactly(true), Exactly(false)),
-                "False if a row without a leader remains, because it has a write that Raft-Resolve does not cover."
+                "False if a row of a leaderless table remains, because it has a "
+                    + "write that Raft-Resolve does not cover."
             )
         )
     );
@@ -102,7 +107,7 @@ internal static class CommonSpec
 
     public static readonly Response Accepted = new Response(
         202,
-        "Raft-Durability: leader. On the leader's disk; it may yet be lost.",
+        "With Raft-Durability: leader, the write is on the leader's disk, and may still be lost.",
         Body.Json(Acceptance),
         LeaderOnly,
         PreferenceApplied
@@ -110,7 +115,7 @@ internal static class CommonSpec
 
     public static readonly Response NotModified = new Response(
         304,
-        "If-None-Match names the row's ETag.",
+        "Not modified: If-None-Match matches the row's ETag.",
         Body: null,
         ETag,
         WriteCount,
@@ -120,7 +125,7 @@ internal static class CommonSpec
 
     public static readonly Response Redirect = new Response(
         307,
-        "Raft-Forward: never, and another node leads.",
+        "A redirect to the leader, because the request has Raft-Forward: never and this node is not the leader.",
         Body: null,
         Location
     ).SharedAs("Redirect");

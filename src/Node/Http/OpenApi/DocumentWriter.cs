@@ -111,7 +111,7 @@ internal static class DocumentWriter
                 json.WriteEndArray();
                 break;
             default:
-                throw new InvalidOperationException($"{value} has no form in JSON");
+                throw new InvalidOperationException($"{value} can't be written as JSON");
         }
     }
 }

@@ -9,28 +9,21 @@ namespace RaftCluster.Node.Http.OpenApi;
 internal static class OpenApiDocument
 {
     private static readonly string _introduction =
-        "A replicated row store. Any node accepts any request: a follower forwards a write to the leader, "
-        + "and serves a read itself "
-        + "once its local replica is fresh enough.\n\n"
-        + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, "
-        + "may also be a query parameter: "
-        + "the name in lower case, without Raft-. An option given in both ways, an unknown value, "
-        + "a parameter that the resource does "
-        + "not have, or a Raft- header that is unknown: each is 400 and names the field. "
-        + "In query parameters + is a space.\n\n"
-        + "Any request may carry traceparent and tracestate (W3C Trace Context). "
-        + "Traces and the audit log record User-Agent. "
-        + "A body with a Content-Encoding other than identity is 415. Where no token is needed, Host, "
-        + "X-Forwarded-Host, Origin and the "
-        + "Sec-Fetch- headers decide whether a request comes from a foreign web page, which is 403. "
-        + "Raft-Forwarded-By and Raft-Caller "
-        + "are only for nodes.\n\n"
-        + "The response to a forwarded request carries the leader's headers, "
-        + "but Raft-Node and Raft-Role describe the node "
-        + "that the client talks to.\n\n"
-        + "A request that is not valid HTTP (a malformed request line or header, NUL in the path) gets 400, "
-        + "414 or 431 by the server "
-        + $"underneath, without a body. An address of more than {Dispatcher.MaxUrlLength:N0} bytes is 414 too.";
+        "A replicated row store. Any node accepts any request: a follower forwards a write to the leader, and "
+        + "serves a read itself once its local replica is fresh enough.\n\n"
+        + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, may "
+        + "also be a query parameter: the name in lower case, without Raft-. An option given in both ways, an "
+        + "unknown value, a parameter that the resource does not have, or a Raft- header that is unknown gets a "
+        + "400 response that names the field. In query parameters + is a space.\n\n"
+        + "Any request may carry traceparent and tracestate (W3C Trace Context). Traces and the audit log record "
+        + "User-Agent. A body with a Content-Encoding other than identity gets 415. Where no token is needed, "
+        + "Host, X-Forwarded-Host, Origin and the Sec-Fetch- headers decide whether a request comes from a "
+        + "foreign web page, which gets 403. Raft-Forwarded-By and Raft-Caller are only for nodes.\n\n"
+        + "The response to a forwarded request carries the leader's headers, but Raft-Node and Raft-Role "
+        + "describe the node that the client talks to.\n\n"
+        + "A request that is not valid HTTP (a malformed request line or header, NUL in the path) gets 400, 414 "
+        + "or 431 from the underlying web server, without a body. A URL of more than "
+        + $"{Dispatcher.MaxUrlLength:N0} bytes also gets 414.";
 
     public static byte[] Generate(IEnumerable<Route> routes)
     {
@@ -89,7 +82,7 @@ internal static class OpenApiDocument
                 < spec.Parameters.Length
             )
             {
-                fault = "a parameter is there twice";
+                fault = "a parameter is declared twice";
             }
 
             if (fault is not null)
@@ -147,9 +140,9 @@ internal static class OpenApiDocument
     private static string DescribeRight(Route route, Right right) =>
         (
             right == Permissions.Identify
-                ? "Any token will do."
+                ? "Any valid token is accepted."
                 : $"A token needs at least the role {Rights.Text(right)}."
-        ) + (route.ForSites is null ? "" : " A site's token is good for the tables that are shared with that site.");
+        ) + (route.ForSites is null ? "" : " A site's token is valid for the tables that are shared with that site.");
 
     /// <summary>
     /// The errors that an endpoint can return: the common ones, its own, and those of its parameters.

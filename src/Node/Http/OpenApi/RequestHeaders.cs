@@ -25,18 +25,18 @@ internal static class RequestHeaders
     public static readonly Parameter Session = Option(
         HeaderNames.Session,
         Text,
-        "The token of the last response. With Raft-Consistency: session the node waits until it "
-            + "has applied what the session saw; without a token such a read is served at once. A "
-            + "request for a shared table first waits for what the session saw at linked sites, unless it is a "
-            + "local read. A malformed token, or one of an unrelated cluster or another epoch, is 400 on every "
-            + "request. So is that of another site beside a revision, a fence, or the renewal of a lease."
+        "The session token from the last response. With Raft-Consistency: session the node waits until it has "
+            + "applied what the session saw; without a token such a read is served at once. A request for a shared "
+            + "table first waits for what the session saw at linked sites, unless it is a local read. A malformed "
+            + "token, or one from an unrelated cluster or another epoch, gets 400 on every request. A token from "
+            + "another site gets 400 if the request names a revision or a fencing token, or renews a lease."
     );
 
     public static readonly Parameter MaxStaleness = Option(
         HeaderNames.MaxStaleness,
         Period.Examples("500ms", "5s"),
-        "With Raft-Consistency: bounded, how far behind the leader the response may be; required there, "
-            + "and 400 with session or local."
+        "With Raft-Consistency: bounded, how far behind the leader the response may be. It "
+            + "is required with bounded, and gets 400 with session or local."
     );
 
     public static readonly Parameter Wait = Option(
@@ -49,9 +49,9 @@ internal static class RequestHeaders
     public static readonly Parameter Fallback = Option(
         HeaderNames.Fallback,
         Words("leader", "fail").Default("leader"),
-        "What a node does when it can't catch up in time: forward the read to the leader (after waiting "
-            + "for half of the timeout, at most a second), or return 503 not-caught-up. In a table without a "
-            + "leader, fail makes a session or bounded read return 503 if too few replicas respond."
+        "What a node does when it can't catch up in time: forward the read to the leader (after waiting for "
+            + "half of the timeout, at most a second), or return 503 not-caught-up. In a leaderless table, fail "
+            + "makes a session or bounded read return 503 if too few replicas respond."
     );
 
     public static readonly Parameter Durability = Option(
@@ -76,44 +76,43 @@ internal static class RequestHeaders
     public static readonly Parameter IfMatch = Option(
         HeaderNames.IfMatch,
         Text.Examples("\"42\"", "*"),
-        "A list of entity tags, or *: only if the row's ETag is one of them, or "
-            + "the row exists. Weak tags never match. Not together with If-None-Match.",
+        "A list of entity tags, or *: the request runs only if the row's ETag is one of them, or, with *, if "
+            + "the row exists. Weak tags never match. It can't be combined with If-None-Match.",
         PreconditionFailed
     );
 
     public static readonly Parameter IfNoneMatch = Option(
         HeaderNames.IfNoneMatch,
         Text.Examples("\"42\"", "*"),
-        "A list of entity tags, or *: only if the row's ETag is none of them, or the row "
-            + "does not exist. Weak tags match like strong ones. Not together with If-Match."
+        "A list of entity tags, or *: the request runs only if the row's ETag is none of them, or if the row "
+            + "does not exist. Weak tags match like strong ones. It can't be combined with If-Match."
     );
 
     public static readonly Parameter Fence = Option(
         HeaderNames.Fence,
         Text.Examples("jobs;17"),
-        "Locks that the writer holds: a lock's name, percent-encoded as in a path, and its fence, "
-            + "as in jobs;17; several with "
-            + "commas, or the header again. Checked when the write is applied: "
-            + "a lock that is not held with that fence is 412 fenced, "
-            + "and so is a write to keys that a lock guards without its fence. As a parameter it may be repeated.",
+        "The locks that the writer holds. Each is a lock's name, percent-encoded as in a path, and its fencing "
+            + "token, as in jobs;17. For several locks, use commas, or repeat the header or parameter. The locks are "
+            + "checked when the write is applied. The write gets 412 fenced if a lock is not held with that token, "
+            + "or if it changes keys that a lock guards and lacks that lock's token.",
         Fenced
     );
 
     public static readonly Parameter IdempotencyKey = Option(
         HeaderNames.IdempotencyKey,
         Text.Matching("^[ -~]+$").Between(1, CallerOptions.MaxIdempotencyKeyLength),
-        "An ASCII name for this write. Its outcome, even a rejection, is stored, and the same "
-            + "write sent again gets that response (Raft-Replayed: true), even after a leader change (a retried "
-            + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "
-            + "for 24 h and for the newest 2,000,000 of them, unless the node is configured otherwise.",
+        "An ASCII name for this write. Its outcome, even a rejection, is stored, and the same write sent again "
+            + "gets that response (Raft-Replayed: true), even after a leader change (a retried request for a lock "
+            + "gets the lock's present state); a different write with the same name gets 422. Outcomes are kept for "
+            + "24 h, up to the newest 2,000,000, unless the node is configured otherwise.",
         IdempotencyKeyReused
     );
 
     public static readonly Parameter W = Option(
         HeaderNames.W,
         _replicaCount,
-        "For a table without a leader: how many disks must have a write before the response. "
-            + "A majority of the replicas when neither the request nor the table says otherwise.",
+        "For a leaderless table: how many disks must have a write before the response. A majority "
+            + "of the replicas when neither the request nor the table says otherwise.",
         TooFewCopies,
         CopiesTimeout
     );
@@ -121,24 +120,24 @@ internal static class RequestHeaders
     public static readonly Parameter R = Option(
         HeaderNames.R,
         _replicaCount,
-        "For a table without a leader: how many replicas must respond to a read. "
-            + "A majority when neither the request nor the table says otherwise.",
+        "For a leaderless table: how many replicas must respond to a read. A majority "
+            + "when neither the request nor the table says otherwise.",
         TooFewCopies
     );
 
     public static readonly Parameter Sloppy = Option(
         HeaderNames.Sloppy,
         Words("true", "false"),
-        "For a table without a leader: whether fewer replicas are enough when the others "
-            + "are unreachable, one at least. Raft-Copies reports how many there were."
+        "For a leaderless table: whether fewer replicas are enough when the others are "
+            + "unreachable. At least one is required. Raft-Copies reports how many took part."
     );
 
     public static readonly Parameter Resolve = Option(
         HeaderNames.Resolve,
         Text,
-        "For a shared table, or one without a leader, that keeps conflicting versions: the context of a "
-            + "read. The write replaces the versions which that read showed, and nothing else. "
-            + "In a merged row without a leader it changes only what differs from that read.",
+        "For a shared or leaderless table that keeps conflicting versions: the causal context that a read "
+            + "returned. The write replaces only the versions that this read showed. In a leaderless table that "
+            + "merges conflicts, it changes only what differs from that read.",
         ConflictOpen,
         TooManyVersions
     );
@@ -172,7 +171,11 @@ internal static class RequestHeaders
     /// </summary>
     private static Parameter Option(string header, Schema schema, string description, params ProblemCode[] problems) =>
         Parameter
-            .InHeader(header, schema, $"{description} Also the parameter {RequestOptionNames.ParameterOf(header)}.")
+            .InHeader(
+                header,
+                schema,
+                $"{description} It can also be sent as the query parameter {RequestOptionNames.ParameterOf(header)}."
+            )
             .Causing(problems)
             .SharedAs(RequestOptionNames.Headers[header].ToString());
 }

@@ -22,16 +22,16 @@ internal static class ResponseHeaders
         Header.Common(
             HeaderNames.Revision,
             Long,
-            "The revision that the response shows or made; on errors, the node's."
+            "The revision that was read or written. For an error, the node's current revision."
         ),
-        Header.Common(HeaderNames.Term, Long, "The term."),
+        Header.Common(HeaderNames.Term, Long, "The Raft term."),
         Header.Common(HeaderNames.Node, Text, "The node that the client talks to, also when the leader responded."),
         Header.Common(HeaderNames.Leader, Text, "The leader's id; absent while none is known."),
-        Header.Common(HeaderNames.Role, WordsOf<Role>(HttpCodes.Text), "The role of Raft-Node."),
+        Header.Common(HeaderNames.Role, WordsOf<Role>(HttpCodes.Text), "The Raft role of the node named in Raft-Node."),
         Header.Common(
             HeaderNames.Slow,
             Bool,
-            "Present if the disk of Raft-Node is slow, so that other nodes respond sooner."
+            "Present if the disk of the node named in Raft-Node is slow, so that other nodes respond sooner."
         ),
         Header.Common(
             HeaderNames.Staleness,
@@ -42,26 +42,28 @@ internal static class ResponseHeaders
         Header.Common(
             HeaderNames.Covers,
             Words(Coverage.ThisSite, Coverage.SomeReplicas),
-            "Present if the response covers less than Raft-Consistency or Raft-Site asked for. this-site: a shared "
-                + "table may lack other sites' writes. some-replicas: the replicas that responded may lack a write."
+            "Present if the response gives a weaker guarantee than Raft-Consistency or "
+                + "Raft-Site asked for. this-site: a shared table may lack other sites' writes. "
+                + "some-replicas: the replicas that responded may lack a write."
         ),
         Header.Common(
             HeaderNames.StateVersionRaised,
             Int,
-            "The new state version, if it rose during this write. Releases that lack it can no longer run a member."
+            "The cluster's new state version (log entry format), if it was raised during this "
+                + "write. Members can no longer run a release that does not support it."
         ),
     ];
 
     public static readonly Header WriteCount = Header.Common(
         HeaderNames.Version,
         Long.AtLeast(1),
-        "How often the row was written since it was made."
+        "How many times the row has been written since it was created."
     );
 
     public static readonly Header OnLease = Header.Common(
         HeaderNames.Lease,
         Long.AtLeast(1),
-        "The lease that the row is on."
+        "The lease that the row is attached to."
     );
 
     public static readonly Header LeaderOnly = Header.Common(
@@ -79,13 +81,13 @@ internal static class ResponseHeaders
     public static readonly Header Scanned = Header.Common(
         HeaderNames.Scanned,
         Long,
-        "With where or index: how many rows were read. A long response has the member scanned at its end instead."
+        "With where or index: how many rows were read. A long response has the field scanned at its end instead."
     );
 
     public static readonly Header Next = Header.Common(
         HeaderNames.Next,
         Text,
-        "The token of the next page, for lines; absent on the last one."
+        "The token of the next page, in an NDJSON response; absent on the last one."
     );
 
     public static readonly Header ETag = Header.Common(
@@ -96,7 +98,7 @@ internal static class ResponseHeaders
 
     public static readonly Header RetryAfter = Header.Common("Retry-After", Int, "Seconds.");
 
-    public static readonly Header Allow = Header.Common("Allow", Text, "The verbs of the resource.");
+    public static readonly Header Allow = Header.Common("Allow", Text, "The HTTP methods that the resource supports.");
 
     public static readonly Header Location = Header.Common(
         "Location",
@@ -113,20 +115,21 @@ internal static class ResponseHeaders
     public static readonly Header Copies = Header.Common(
         HeaderNames.Copies,
         Text.Matching("^[0-9]+/[0-9]+$"),
-        "For a table without a leader: how many of its replicas have the write, such as 2/3."
+        "For a leaderless table: how many of its replicas have the write, such as 2/3."
     );
 
     public static readonly Header StandIns = Header.Common(
         HeaderNames.StandIns,
         Int.AtLeast(1),
-        "For a placed table: how many of the disks in Raft-Copies are stand-ins."
+        "For a sharded table: how many of the replicas counted in Raft-Copies are "
+            + "stand-ins, which accepted the write for an unreachable replica."
     );
 
     public static readonly Header Context = Header.Common(
         HeaderNames.Context,
         Text,
-        "For a table without a leader that keeps or merges conflicting versions: the context "
-            + "that a write sends back as Raft-Resolve to replace the version shown."
+        "For a leaderless table that keeps or merges conflicting versions: the context that a "
+            + "write sends back as Raft-Resolve to replace the version shown."
     );
 
     public static readonly Header TimeLeft = Header.Common(
@@ -139,7 +142,6 @@ internal static class ResponseHeaders
     public static readonly Header OpenVersions = Header.Common(
         HeaderNames.Conflicts,
         Int.AtLeast(1),
-        "For a shared table, or one without a leader: how many other concurrent versions the row has. "
-            + "conflicts=true shows them."
+        "For a shared or leaderless table: how many other concurrent versions the row has. conflicts=true shows them."
     );
 }

@@ -167,7 +167,7 @@ internal sealed class Schema
             "array" => $"{side}Items",
             "object" => $"{side}Properties",
             _ => throw new InvalidOperationException(
-                "a bound needs a number, a text, an array or an object: state it before OrNull"
+                "a minimum or maximum requires a number, string, array or object schema: set it before OrNull"
             ),
         };
 

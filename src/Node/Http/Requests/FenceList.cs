@@ -28,7 +28,8 @@ internal static class FenceList
                 fences = [];
                 return Problem.Malformed(
                     field,
-                    $"{field} is malformed: a lock's name, percent-encoded, and its fence are expected: name;17"
+                    $"{field} is malformed: it must be a percent-encoded lock name "
+                        + "and its fencing token, such as name;17"
                 );
             }
 

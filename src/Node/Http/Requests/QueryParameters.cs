@@ -153,7 +153,9 @@ internal struct QueryParameters
         }
 
         on = value is "true" or "";
-        return on || value == "false" ? null : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
+        return on || value == "false"
+            ? null
+            : Problem.Malformed(name, $"{name} must be 'true' or 'false', not '{value}'");
     }
 
     /// <summary>Consumes every parameter that <paramref name="accept"/> knows.</summary>
@@ -192,7 +194,7 @@ internal struct QueryParameters
 
         var name = _parameters[0].Name;
         var hint = Platform.Configuration.NearestName.Hint(name, [.. known, .. RequestOptionNames.Parameters.Keys]);
-        return Problem.Malformed(name, $"'{name}' is no parameter of this resource{hint}");
+        return Problem.Malformed(name, $"'{name}' is not a parameter of this resource{hint}");
     }
 
     /// <summary>A parameter.</summary>

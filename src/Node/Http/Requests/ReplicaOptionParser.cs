@@ -23,7 +23,7 @@ internal static class ReplicaOptionParser
                 options.Sloppy = value is "true" or "";
                 return options.Sloppy == true || value == "false"
                     ? null
-                    : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
+                    : Problem.Malformed(name, $"{name} must be 'true' or 'false', not '{value}'");
             default:
                 // The remaining options are the quorums, W and R.
                 var count = CountOf(value);
@@ -39,7 +39,7 @@ internal static class ReplicaOptionParser
                 return count is null
                     ? Problem.Malformed(
                         name,
-                        $"{name} is a number of replicas, from 1 on, or 'majority' or 'all', not '{value}'"
+                        $"{name} must be a number of replicas (1 or more), 'majority' or 'all', not '{value}'"
                     )
                     : null;
         }

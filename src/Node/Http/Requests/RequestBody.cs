@@ -125,7 +125,11 @@ internal static class RequestBody
         };
 
     private static Problem Stalled(TimeSpan limit) =>
-        new(ProblemCode.RequestTimeout, $"the body began, and no more of it came for {limit.TotalSeconds} s", "body")
+        new(
+            ProblemCode.RequestTimeout,
+            $"the request body is incomplete: no more data arrived for {limit.TotalSeconds} s",
+            "body"
+        )
         {
             Retryable = true,
         };

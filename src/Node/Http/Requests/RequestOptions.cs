@@ -75,7 +75,7 @@ internal sealed class RequestOptions : CallerOptions
                 // A misspelt option must not be silently ignored.
                 return Problem.Malformed(
                     name,
-                    $"{name} is no header of this API{NearestName.Hint(name, RequestOptionNames.ClientHeaders)}"
+                    $"{name} is not a header of this API{NearestName.Hint(name, RequestOptionNames.ClientHeaders)}"
                 );
             }
         }
@@ -224,7 +224,10 @@ internal sealed class RequestOptions : CallerOptions
         };
         return From is not null && NodeName.IsValid(From.Site)
             ? null
-            : Problem.Malformed(name, $"{name} is for other sites alone");
+            : Problem.Malformed(
+                name,
+                $"{name} is malformed: this header is reserved for requests that another site forwards"
+            );
     }
 
     private Problem? SetConsistency(string name, string value)
@@ -299,12 +302,12 @@ internal sealed class RequestOptions : CallerOptions
     {
         if (!Measures.TryReadTime(value, out var time))
         {
-            return Problem.Malformed(name, $"{name} is no time: {Duration.Syntax}");
+            return Problem.Malformed(name, $"{name} is not a valid duration: {Duration.Syntax}");
         }
 
         if (time > MaxWait)
         {
-            return Problem.Malformed(name, $"{name} is longer than {Duration.Format(MaxWait)}");
+            return Problem.Malformed(name, $"{name} must not be longer than {Duration.Format(MaxWait)}");
         }
 
         set(time);
@@ -317,7 +320,7 @@ internal sealed class RequestOptions : CallerOptions
         {
             return Problem.Malformed(
                 HeaderNames.IfNoneMatch,
-                "If-Match and If-None-Match are both specified: one condition at a time"
+                "If-Match and If-None-Match are both specified: use only one of them"
             );
         }
 
@@ -326,16 +329,16 @@ internal sealed class RequestOptions : CallerOptions
         {
             (ReadConsistency.Bounded, false) => Problem.Malformed(
                 HeaderNames.MaxStaleness,
-                "a bounded read needs Raft-Max-Staleness: how far behind it may be"
+                "a bounded read needs Raft-Max-Staleness, which says how far the response may lag behind the leader"
             ),
             (ReadConsistency.Session or ReadConsistency.Local, true) => Problem.Malformed(
                 HeaderNames.MaxStaleness,
-                "Raft-Max-Staleness goes with Raft-Consistency: bounded"
+                "Raft-Max-Staleness requires Raft-Consistency: bounded"
             ),
             _ => null,
         };
     }
 
     private static Problem InvalidChoice(string name, string value, string choices) =>
-        Problem.Malformed(name, $"{name} is one of {choices}, not '{value}'");
+        Problem.Malformed(name, $"{name} must be one of {choices}, not '{value}'");
 }

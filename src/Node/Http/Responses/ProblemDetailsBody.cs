@@ -6,8 +6,8 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Http;
 
 [Described(
-    "RFC 9457. outcome says whether the change was applied: the one thing a caller must know "
-        + "after a failed write. Sending again is safe and may help when retryable is true.",
+    "An error response (RFC 9457). After a failed write, outcome says whether the change "
+        + "was applied. If retryable is true, a retry is safe and may succeed.",
     Name = "Problem"
 )]
 // The JSON body of every error response. [Described] supplies the texts for OpenAPI, where "With held" means that the
@@ -33,17 +33,18 @@ internal sealed record ProblemDetailsBody(
         string? Limit,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] LeaderBody? Leader,
     long Revision,
-    [Described("With held: the lock's holder.")] string? Holder,
-    [Described("With held: the holder's fence.")] long? Fence,
-    [Described("With held: when the lock was acquired.", IsTimestamp = true)] string? Since,
+    [Described("With the code held: the lock's holder.")] string? Holder,
+    [Described("With the code held: the holder's fencing token.")] long? Fence,
+    [Described("With the code held: when the lock was acquired.", IsTimestamp = true)] string? Since,
     long? OldestRevision,
     [Described("With out-of-step: the number of the device's last upload here; 0 for none.")] long? Number,
-    [Described("With out-of-step: the first half of that upload's SHA-256.")] LastUploadHash? Hash,
-    [Described("With unique-violation, or a table-conflict that an index causes: its name.")] string? IndexName,
-    [Described("With disk-full: the disks that are low.")] IReadOnlyList<FullDisk>? Disks,
+    [Described("With out-of-step: the first half of the SHA-256 of the device's last upload.")] LastUploadHash? Hash,
+    [Described("With unique-violation, or a table-conflict that an index causes: the name of the index.")]
+        string? IndexName,
+    [Described("With disk-full: the disks that are low on free space.")] IReadOnlyList<FullDisk>? Disks,
     [Described(
-        "The trace that the request belongs to: its own, when it came with "
-            + "a traceparent. The node's log lines about the request have it too.",
+        "The id of the request's trace, taken from its traceparent header if it had one. "
+            + "The node's log lines about the request have the same id.",
         HexDigits = 32
     )]
         string? TraceId

@@ -27,7 +27,7 @@ internal static class ProblemPage
             }
         }
 
-        return call.RejectAsync(new Problem(ProblemCode.NoSuchResource, "there is no such problem", "path"));
+        return call.RejectAsync(new Problem(ProblemCode.NoSuchResource, "there is no such problem code", "path"));
     }
 }
 

@@ -86,7 +86,7 @@ internal static class ResultResponses
     private static ValueTask RejectForwardedAsync(Call call)
     {
         var responded = call.RejectAsync(
-            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} does not lead") { Retryable = true }
+            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} is not the leader") { Retryable = true }
         );
         call.Response.Headers[HeaderNames.ForwardRejected] = "true";
         return responded;

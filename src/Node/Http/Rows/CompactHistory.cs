@@ -57,7 +57,7 @@ internal static class CompactHistory
 
     private static Problem? CheckOptions(RequestOptions options) =>
         options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; history has no entity tag")
+            ? Problem.Malformed(header, $"{header} is not allowed on a compaction, because the history has no ETag")
             : null;
 
     /// <summary>Parses and validates the request's body. The revision is 0 if the body names none.</summary>
@@ -81,15 +81,15 @@ internal static class CompactHistory
     private static ValidationError? ReadAge(JsonElement json, out TimeSpan? age)
     {
         age = json.ValueKind == JsonValueKind.String && Duration.TryParse(json.GetString(), out var time) ? time : null;
-        return age is null ? new ValidationError("", $"is a text with a time: {Duration.Syntax}") : null;
+        return age is null ? new ValidationError("", $"must be a string with a duration: {Duration.Syntax}") : null;
     }
 }
 
 internal sealed record CompactedBody(
     long Revision,
     [Described(
-        "The oldest revision that can be read: the one requested, or a later one if history was dropped further "
-            + "before."
+        "The oldest revision that can be read: the one requested, or a "
+            + "later one if an earlier compaction went further."
     )]
         long OldestRevision,
     [Described("The subscriptions that still need older history, and so limited the compaction.")]

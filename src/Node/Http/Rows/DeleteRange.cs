@@ -21,19 +21,22 @@ internal static class DeleteRange
         {
             (null or [], _) when !bounds.Start.IsEmpty || !bounds.End.IsEmpty => Problem.Malformed(
                 bounds.Start.IsEmpty ? "end" : "start",
-                "start and end only narrow a prefix here, and there is none. A transaction removes any range"
+                "start and end require a prefix in a range delete; to delete an arbitrary range, use a transaction"
             ),
-            (null or [], false) => Problem.Malformed("prefix", "prefix is empty: to remove every row, say all=true"),
+            (null or [], false) => Problem.Malformed(
+                "prefix",
+                "prefix is empty: to remove every row, specify all=true"
+            ),
             ({ Length: > 0 }, true) => Problem.Malformed(
                 "all",
-                "all and a prefix are both specified: which rows are meant?"
+                "all and a prefix are both specified: use only one of them"
             ),
             _ => null,
         };
 
         // Condition is the name of the request's If-Match or If-None-Match header, if it has one.
         problem ??= call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
+            ? Problem.Malformed(header, $"{header} is not allowed on a range of rows, because a range has no ETag")
             : null;
         if (problem is not null)
         {

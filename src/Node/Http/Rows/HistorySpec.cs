@@ -19,8 +19,8 @@ internal static class HistorySpec
                         Optional(
                             "olderThan",
                             Text,
-                            "Instead of a revision: how long a revision stays readable after "
-                                + "the next one, by the leader's clock, as 500ms, 5s, 2m or 1h."
+                            "An alternative to revision: keeps the revisions that were current within this "
+                                + "duration, by the leader's clock. Examples: 500ms, 5s, 2m, 1h."
                         ),
                         Optional(
                             "raise",
@@ -34,7 +34,7 @@ internal static class HistorySpec
                         Optional(
                             "force",
                             Bool.Default(false),
-                            "Also drops history that subscriptions hold. Those subscriptions are then lost."
+                            "Also drops history that subscriptions still need. Those subscriptions are then lost."
                         )
                     )
                     .Closed()

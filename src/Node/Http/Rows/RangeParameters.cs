@@ -65,7 +65,10 @@ internal static class RangeParameters
         if (count && (limit is not null || after is not null))
         {
             var field = limit is not null ? "limit" : "after";
-            return Problem.Malformed(field, $"{field} does not go with count=true: the count is of all rows");
+            return Problem.Malformed(
+                field,
+                $"{field} can't be combined with count=true, which counts all matching rows"
+            );
         }
 
         range = new RangeQuery
@@ -91,7 +94,7 @@ internal static class RangeParameters
         return range.After is { } page && !range.Accepts(page)
             ? Problem.Malformed(
                 "after",
-                "after is a page token of another query: repeat the query it came from, limit aside"
+                "after is a page token of another query: repeat the query that returned it; only limit may differ"
             )
             : null;
     }
@@ -113,7 +116,7 @@ internal static class RangeParameters
 
         range = KeyRange.Prefix(prefix).Within(new KeyRange(start, end));
         return start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0
-            ? Problem.Malformed("end", "end is before start")
+            ? Problem.Malformed("end", "end must not be before start")
             : null;
     }
 
@@ -123,7 +126,7 @@ internal static class RangeParameters
         descending = order == "desc";
         return order is null or "asc" or "desc"
             ? null
-            : Problem.Malformed("order", $"order is asc or desc, not '{order}'");
+            : Problem.Malformed("order", $"order must be asc or desc, not '{order}'");
     }
 
     private static Problem? ReadLimit(in QueryParameters query, out int? limit)
@@ -136,7 +139,7 @@ internal static class RangeParameters
 
         limit = (int?)Numbers.Read(text, 1, MaxPageSize);
         return limit is null
-            ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}, not '{text}'")
+            ? Problem.Malformed("limit", $"limit must be an integer from 1 to {MaxPageSize}, not '{text}'")
             : null;
     }
 
@@ -152,7 +155,10 @@ internal static class RangeParameters
         after = token;
         return isValid
             ? null
-            : Problem.Malformed("after", "after holds no page token: send back the 'next' of a response");
+            : Problem.Malformed(
+                "after",
+                "after is not a valid page token: use the value of 'next' from the previous response"
+            );
     }
 
     private static Problem? ReadFilters(in QueryParameters query, string table, out ImmutableArray<Where> filters)
@@ -169,7 +175,7 @@ internal static class RangeParameters
         {
             if (Where.Parse(text) is not { } where)
             {
-                return Problem.Malformed("where", $"where is {Where.Form}, not '{text}'");
+                return Problem.Malformed("where", $"where must have the form {Where.Form}, not '{text}'");
             }
 
             read.Add(where);

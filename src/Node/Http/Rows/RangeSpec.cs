@@ -76,7 +76,7 @@ internal static class RangeSpec
                 Required("created", Long),
                 Required("version", Long),
                 Optional("ttlMs", Long, "For a row that expires: the remaining milliseconds."),
-                Optional("lease", Long, "The lease that the row is on; absent for none."),
+                Optional("lease", Long, "The lease that the row is attached to, if any."),
                 CommonSpec.AsText("lease")
             )
             .Described("A value that is UTF-8 is in value, any other in value64. Both are omitted with keys=true.")
@@ -101,7 +101,7 @@ internal static class RangeSpec
                 Optional(
                     "conflicts",
                     Int.AtLeast(1),
-                    "For a table without a leader: how many other concurrent versions the row has."
+                    "For a leaderless table: how many other concurrent versions the row has."
                 ),
                 Optional("lease", Long),
                 CommonSpec.AsText("lease")
@@ -142,19 +142,19 @@ internal static class RangeSpec
         new("getTableRows", "Reads the rows of a range, in a table.")
         {
             Description =
-                "The table kv responds as /v1/kv does: its values are not JSON objects. "
-                + "A table without a leader sends no Raft-Next: read its pages as JSON.",
+                "The table kv responds as /v1/kv does: its values are not JSON objects. A "
+                + "leaderless table sends no Raft-Next: read its pages as JSON.",
             Parameters =
             [
                 CommonSpec.TableName,
                 InQuery(
                     "where",
                     ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MaxFilters),
-                    "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be repeated, "
-                        + "and all must hold. The column decides what the value is: "
-                        + "text for a string column, and JSON for others. In any column, null means null "
-                        + "and text in double quotes is a string. Where any type is allowed, "
-                        + "a value that is not JSON counts as text. Dots in the name lead into objects."
+                    "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be "
+                        + "repeated, and all must hold. The column decides what the value is: text for a string "
+                        + "column, and JSON for others. In any column, null means null and text in double quotes "
+                        + "is a string. Where any type is allowed, a value that is not JSON counts as text. Dots "
+                        + "in the name select nested fields."
                 ),
                 .. _selection,
                 CommonSpec.Revision,

@@ -27,7 +27,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
             out query
         );
         problem ??= call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
+            ? Problem.Malformed(header, $"{header} is not allowed on a range of rows, because a range has no ETag")
             : null;
         return problem is not null
             ? call.RejectAsync(problem)

@@ -51,15 +51,14 @@ internal static class RowSpec
     private static readonly Parameter _import = InQuery(
         "import",
         Bool,
-        "The row comes from an export. It may have up to 5 MiB, whatever --max-value is, and in a table whose keys "
-            + "are revisions it may have a past revision as its key."
+        "Marks the row as imported from an export. It may then have up to 5 MiB, whatever --max-value is, "
+            + "and in a table whose keys are revisions it may have a past revision as its key."
     );
 
     private static readonly Parameter _tableTtl = _ttl with
     {
         Description =
-            $"{_ttl.Description} In a table without a leader the row expires by itself, after up to 365d, or "
-            + $"never.",
+            $"{_ttl.Description} In a leaderless table the row expires by itself, after up to 365d, or never.",
     };
 
     private static readonly Schema _posted = Named(
@@ -86,7 +85,7 @@ internal static class RowSpec
                 ),
                 Optional("requireParent", Bool, "Whether set fails instead of creating a missing or null parent."),
                 Optional("column", Text, "For add, a sum column; for addElement and removeElement, a set column."),
-                Optional("by", Number, "The amount of add; 1 when absent."),
+                Optional("by", Number, "The amount that an add step adds; 1 by default."),
                 Optional("value", Any, "The value to set, the element, or the object that patch merges into the row.")
             )
             .Closed()
@@ -103,10 +102,9 @@ internal static class RowSpec
             [
                 new(
                     200,
-                    "The value and its content type, "
-                        + "as they were written (application/octet-stream if it had no type). "
-                        + "Cross-site scripting is kept out by Content-Security-Policy: "
-                        + "sandbox and X-Content-Type-Options: nosniff.",
+                    "The value and its content type, as they were written (application/octet-stream "
+                        + "if it had no type). Cross-site scripting is prevented by "
+                        + "Content-Security-Policy: sandbox and X-Content-Type-Options: nosniff.",
                     // Kiota returns a body only if it knows one of its media types.
                     Body.Of(Any, "*/*").Or(Body.Of(Binary, "text/plain")),
                     ETag,
@@ -132,7 +130,7 @@ internal static class RowSpec
             },
             Responses =
             [
-                new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                new(201, "The row was created.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
                 new(200, "The row was replaced.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
                 CommonSpec.Accepted,
             ],
@@ -140,7 +138,7 @@ internal static class RowSpec
         };
 
     public static EndpointSpec Touch() =>
-        new("touchRow", "Moves a row's expiry, and keeps its value.")
+        new("touchRow", "Changes when a row expires, without changing its value.")
         {
             Parameters =
             [
@@ -156,7 +154,7 @@ internal static class RowSpec
             [
                 new(
                     200,
-                    "The row has left its former lease.",
+                    "The expiry was changed, and the row was detached from its previous lease.",
                     Body.Json(CommonSpec.Written),
                     ETag,
                     WriteCount,
@@ -197,8 +195,8 @@ internal static class RowSpec
                 InQuery(
                     "conflicts",
                     Bool,
-                    "For a shared table, or one without a leader: shows all versions of the "
-                        + "row, the newest first, with the context of a write that replaces them."
+                    "For a shared or leaderless table: shows all versions of the row, the newest "
+                        + "first, with the context that a write must send to replace them."
                 ),
                 RequestHeaders.Site,
                 CommonSpec.N,
@@ -241,7 +239,7 @@ internal static class RowSpec
             [
                 new(
                     201,
-                    "The row, under the key that was made for it: the revision, or a UUID (version 7).",
+                    "The row was inserted under a generated key: the revision, or a UUID (version 7).",
                     Body.Json(_posted),
                     ETag,
                     WriteCount,
@@ -277,7 +275,16 @@ internal static class RowSpec
             Body = Body.Json(AnyObject),
             Responses =
             [
-                new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies, Context),
+                new(
+                    201,
+                    "The row was created.",
+                    Body.Json(CommonSpec.Written),
+                    ETag,
+                    WriteCount,
+                    Replayed,
+                    Copies,
+                    Context
+                ),
                 new(
                     200,
                     "The row was replaced.",
@@ -298,12 +305,10 @@ internal static class RowSpec
         new("patchTableRow", "Merges JSON into a row (RFC 7396).")
         {
             Description =
-                "The media type must be specified. "
-                + "A list of set and remove steps replaces exactly their paths. "
-                + "A merged row without a leader also takes a list of the other steps, which happen "
-                + "together. "
-                + "Without a body it moves the expiry, except in a shared table. Only a row without a leader takes "
-                + "both a body and ttl.",
+                "The media type must be specified. A list of set and remove steps changes exactly the paths "
+                + "that they name. A leaderless table that merges conflicts also accepts a list of the other "
+                + "steps, which are applied together. A request without a body changes the row's expiry, except "
+                + "in a shared table. Only a leaderless table accepts both a body and ttl.",
             Parameters =
             [
                 CommonSpec.TableName,
@@ -368,7 +373,7 @@ internal static class RowSpec
     private static Response AcceptedOr(Schema sloppy, params Header[] headers) =>
         new(
             202,
-            $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer replicas have the write than were requested.",
+            $"{CommonSpec.Accepted.Description} With Raft-Sloppy, fewer replicas have the write than were requested.",
             Body.Json(OneOf(CommonSpec.Acceptance, sloppy)),
             [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, StandIns, Context, .. headers]
         );

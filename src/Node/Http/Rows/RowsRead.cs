@@ -26,6 +26,6 @@ internal abstract class RowsRead : GatedRead
 
         var number = Numbers.Read(text, min: 1, max: long.MaxValue);
         revision = number;
-        return number is null ? Problem.Malformed("rev", "rev is not a revision: an integer from 1 is expected") : null;
+        return number is null ? Problem.Malformed("rev", "rev must be a revision, which is a positive integer") : null;
     }
 }

@@ -37,7 +37,7 @@ internal static class TableDispatch
         FirstLeaderlessOption(call) is { } option
             ? Problem.Malformed(
                 option,
-                $"{option} is about the replicas of a table without a leader, and this is none; nothing was done"
+                $"{option} applies only to requests for the rows of a leaderless table; nothing was done"
             )
             : null;
 

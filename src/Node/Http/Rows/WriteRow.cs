@@ -44,7 +44,10 @@ internal static class WriteRow
             ?? ReadLease(call, out lease)
             ?? (
                 call.Options.Condition is { } header
-                    ? Problem.Malformed(header, $"{header} is about a row that may be there; this one is new")
+                    ? Problem.Malformed(
+                        header,
+                        $"{header} is not allowed on this POST, because it always creates a new row"
+                    )
                     : null
             );
         if (problem is not null)
@@ -73,10 +76,13 @@ internal static class WriteRow
         problem ??= Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown("ttl");
         problem ??= ttl switch
         {
-            null => Problem.Malformed("ttl", "ttl is missing: this PATCH moves the expiry, as with ?ttl=30m"),
+            null => Problem.Malformed(
+                "ttl",
+                "ttl is missing: this PATCH changes when the row expires, so it needs a parameter such as ?ttl=30m"
+            ),
             _ when RequestBody.IsIn(call) => Problem.Malformed(
                 "ttl",
-                "a PATCH has both a ttl and a body only in a table without a leader: omit one, or PUT the row"
+                "a PATCH can have both a ttl and a body only in a leaderless table: omit one, or PUT the row"
             ),
             "never" => null,
             _ => LeaseChecks.ReadRowTtl(ttl, out ttlMs),
@@ -267,7 +273,7 @@ internal static class WriteRow
         var number = id is null ? 0 : Numbers.Read(id, min: 1, max: long.MaxValue);
         lease = new LeaseChoice(Id: number ?? 0, TtlMs: 0);
         return number is null
-            ? Problem.Malformed("lease", "lease is not a lease: an integer from 1 is expected")
+            ? Problem.Malformed("lease", "lease must be a lease id, which is a positive integer")
             : null;
     }
 }

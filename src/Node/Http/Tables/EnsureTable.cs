@@ -62,24 +62,31 @@ internal static class EnsureTable
     private static Problem? CheckTarget(Call call, string table) =>
         (table, call.Options.Condition) switch
         {
-            (TableNames.KeyValue, _) => Problem.Malformed("table", "kv always exists, and has no columns or indexes"),
-            (_, { } header) => Problem.Malformed(header, $"{header} does not go with ensure, which suits any revision"),
+            (TableNames.KeyValue, _) => Problem.Malformed(
+                "table",
+                "ensure does not apply to the built-in table kv, which always exists and has no columns or indexes"
+            ),
+            (_, { } header) => Problem.Malformed(
+                header,
+                $"{header} is not allowed on an ensure request, which applies to any revision of the table"
+            ),
             _ => null,
         };
 }
 
-[Described("The table has the columns and indexes.", Name = "TableEnsured")]
+[Described("The result of an ensure request: the table has the requested columns and indexes.", Name = "TableEnsured")]
 internal sealed record TableEnsuredBody(
-    [Described("The cluster's revision at which that was so.")] long Revision,
+    [Described("The revision at which the table had the requested columns and indexes.")] long Revision,
     [Described("The changes that this request has made, or that a dry run would make.")]
         IReadOnlyList<SchemaChangeBody> Changes,
-    [Described("The settings for which the table keeps other values.")] IReadOnlyList<string> Kept,
+    [Described("The settings for which the table keeps its current value instead of the requested one.")]
+        IReadOnlyList<string> Kept,
     IReadOnlyList<string> Warnings,
     [Described("The indexes that are not ready yet. Repeat the request until there is none.")]
         IReadOnlyList<string> Building
 );
 
-[Described("One change of an ensure.", Name = "SchemaChange")]
+[Described("One schema change made by an ensure request.", Name = "SchemaChange")]
 internal sealed record SchemaChangeBody(
     [Described(
         "table-created, table-protected, column-added, column-widened, quota-raised, index-created or index-rebuilt."

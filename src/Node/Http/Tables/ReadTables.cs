@@ -18,7 +18,10 @@ internal static class ReadTables
                 // A conditional header, such as If-Match.
                 call.Options.Condition
                     is { } header
-                    ? Problem.Malformed(header, $"{header} is about one table; a list has no entity tag")
+                    ? Problem.Malformed(
+                        header,
+                        $"{header} is not allowed on the list of tables, because the list has no ETag"
+                    )
                     : null
             );
         return problem is not null
@@ -36,11 +39,11 @@ internal static class ReadTables
 
         if (!Measures.TryReadMoment(text, out var time))
         {
-            return Problem.Malformed("at", $"at takes {Measures.MomentForm}");
+            return Problem.Malformed("at", $"the parameter 'at' must be {Measures.MomentForm}");
         }
 
         at = time;
-        return revision is null ? null : Problem.Malformed("at", "at does not go with rev");
+        return revision is null ? null : Problem.Malformed("at", "the parameters 'at' and 'rev' can't be combined");
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.TablesListed tables)

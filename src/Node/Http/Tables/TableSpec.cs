@@ -23,14 +23,13 @@ internal static class TableSpec
             "date-time, for a string: it takes RFC 3339 with any offset, and is stored and compared in UTC with "
                 + "six decimals. A column keeps its format if this is omitted."
         ),
-        Optional("nullable", Bool.Default(false), "Whether a row may have no value in it."),
+        Optional("nullable", Bool.Default(false), "Whether the column may be null."),
         Optional(
             "default",
             Any,
             "The value for a new row that omits the column: now (the leader's time, RFC 3339 in microseconds), "
-                + "uuid (version 7), or any other constant; to use one of those words literally, "
-                + "wrap it in an object whose only member is "
-                + "constant. The value is computed once, before the row is replicated."
+                + "uuid (version 7), or any other constant; to use one of those words literally, wrap it in an "
+                + "object whose only field is constant. The value is computed once, before the row is replicated."
         ),
         Optional(
             "merge",
@@ -51,8 +50,9 @@ internal static class TableSpec
     private static readonly Parameter _force = InQuery(
         "force",
         Bool,
-        "Overrules the site that defines a shared table, or that is the home of rows. It must be permanently lost: "
-            + "its later writes would conflict."
+        "Makes the change without the site that owns a shared table's definition, or that "
+            + "is the home (the only writer) of some rows. Use it only if that site is "
+            + "permanently lost, because its later writes would conflict."
     );
 
     private static readonly Parameter[] _ofColumn =
@@ -76,14 +76,14 @@ internal static class TableSpec
             Optional(
                 "key",
                 WordsOf<TableKey>().Default("given"),
-                "The kind of the keys that the cluster makes; revision: "
-                    + "a row's key is the revision that made it, as 19 digits."
+                "The kind of keys that the cluster generates. With revision, a row's "
+                    + "key is the revision that created it, as 19 digits."
             ),
             Optional(
                 "maxRows",
                 Amount.OrNull(),
-                "The maximum number of rows it may hold; "
-                    + "a write that would exceed it gets 507 quota-exceeded. Null or absent for any number."
+                "The maximum number of rows that the table may hold; a write that would exceed "
+                    + "it gets 507 quota-exceeded. Null or absent means no limit."
             ),
             Optional(
                 "maxBytes",
@@ -97,30 +97,28 @@ internal static class TableSpec
                         Optional(
                             "n",
                             OneOf(Int.AtLeast(1), Words("all")),
-                            "With a number, a new table is placed: "
-                                + "each row is stored on that many members. Otherwise every voter has all rows. "
-                                + "That also applies if n is the number of voters and partitions is omitted, "
-                                + "in a cluster with "
-                                + "read replicas or below state version 5."
+                            "With a number, a new table is sharded: each row is stored on that many "
+                                + "members. Otherwise every voter has all rows. That also applies if n is "
+                                + "the number of voters and partitions is omitted, in a cluster with read "
+                                + "replicas or below state version 5."
                         ),
                         Optional(
                             "partitions",
                             Int.AtLeast(1),
-                            "How many partitions a placed table has: a power of two up to 1,024, "
-                                + "by default 256. It never "
-                                + "changes."
+                            "How many partitions a sharded table has: a power of two up to "
+                                + "1,024, by default 256. It never changes."
                         ),
                         Optional(
                             "w",
                             OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
                             "How many disks must have a write; a majority when absent. "
-                                + "The list of tables has -1 for all."
+                                + "The list of tables shows all as -1."
                         ),
                         Optional(
                             "r",
                             OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
-                            "How many replicas must respond to a read; a majority when absent. "
-                                + "The list of tables has -1 for all."
+                            "How many replicas must respond to a read; a majority when "
+                                + "absent. The list of tables shows all as -1."
                         ),
                         Optional(
                             "ttl",
@@ -131,20 +129,18 @@ internal static class TableSpec
                     )
                     .Closed()
                     .Described(
-                        "The table has no leader: any node reads and writes its rows through their "
-                            + "replicas, also while "
-                            + "there is no leader. It has no transactions, conditions, history or quotas. "
-                            + "This member can't be added to or removed from an existing table."
+                        "Makes the table leaderless: any node reads and writes its rows through their "
+                            + "replicas, also while there is no leader. It has no transactions, conditions, history "
+                            + "or quotas. This field can't be added to or removed from an existing table."
                     )
             ),
             Optional(
                 "conflicts",
                 Words(ConflictRules.Names),
-                "The rule for writes that did not know of each other, in a table without a leader or one that clusters "
-                    + "share. In the order of the values: the latest wins; all stay, "
-                    + "and the newest is shown; all stay, and a write must say which it "
-                    + "replaces; each row of a shared table is written at one site alone; "
-                    + "or each column is merged by itself."
+                "How concurrent writes to a row of a leaderless or shared table are resolved. newest: the "
+                    + "latest write wins. record: all versions are kept, and reads show the newest. prompt: all "
+                    + "versions are kept, and a write must say which it replaces. home: each row of a shared table "
+                    + "is written at only one site. merge: each column is merged separately."
             ),
             Optional(
                 "home",
@@ -155,10 +151,9 @@ internal static class TableSpec
             Optional(
                 "sites",
                 ArrayOf(Text).Between(0, SitesDefinition.MaxSites),
-                "The clusters that share the table: each writes it, and has what the "
-                    + "others write. It names two or more. An empty list ends the sharing. So does omitting "
-                    + "sites when If-Match names a revision and nothing else changes; otherwise omitting it keeps the "
-                    + "sharing."
+                "The clusters that share the table: each accepts writes, and replicates those of the others. "
+                    + "Specify two or more. An empty list ends the sharing. So does omitting sites when If-Match "
+                    + "names a revision and nothing else changes; otherwise omitting it keeps the sharing."
             )
         )
     );
@@ -181,13 +176,14 @@ internal static class TableSpec
                 Optional(
                     "rows",
                     Long,
-                    "How many rows it holds. Present in a list at the newest revision, and for a built-in table."
+                    "How many rows the table holds. Present in a list at the "
+                        + "newest revision, and for a built-in table."
                 ),
                 Optional(
                     "bytes",
                     Long,
-                    "The bytes of their keys and values. Present in a list at the newest revision, "
-                        + "and for a built-in table."
+                    "The size in bytes of the rows' keys and values. Present in a list at "
+                        + "the newest revision, and for a built-in table."
                 )
             )
         )
@@ -198,7 +194,11 @@ internal static class TableSpec
         AllOf(
             CommonSpec.Written,
             ObjectOf(
-                Optional("kept", ArrayOf(Text), "The members that the table keeps although the request omits them."),
+                Optional(
+                    "kept",
+                    ArrayOf(Text),
+                    "The definition's fields that the table keeps although the request omits them."
+                ),
                 Optional("warnings", ArrayOf(Text), "Effects of the definition that its sender may not expect.")
             )
         )
@@ -214,7 +214,7 @@ internal static class TableSpec
         ObjectOf(
             Required("revision", Long),
             Required("deleted", Exactly(true)),
-            Required("rows", Long, "How many rows were removed with it.")
+            Required("rows", Long, "How many rows were removed with the table.")
         )
     );
 
@@ -263,15 +263,16 @@ internal static class TableSpec
         new("putTable", "Creates a table, or changes its definition.")
         {
             Description =
-                "Existing rows are returned according to the new definition: they get a new column's constant default "
-                + "or null, and a removed column is hidden. A column can become required, or get another type than "
-                + "any, only if every row of a table with one leader fits. For kv only maxRows and "
-                + "maxBytes can be defined: anything else is a 400 that names it, and {} removes its quota.",
+                "Existing rows are returned according to the new definition: they get a new column's "
+                + "constant default or null, and a removed column is hidden. A column can become "
+                + "required, or get a type other than any, only in a table with one leader, and only if "
+                + "every row conforms. For kv only maxRows and maxBytes can be defined: anything else is "
+                + "a 400 that names it, and {} removes its quota.",
             Parameters = [CommonSpec.TableName, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _force],
             Body = Body.Json(_definition),
             Responses =
             [
-                new(201, "The table is new.", Body.Json(_defined), ETag, WriteCount, Replayed),
+                new(201, "The table was created.", Body.Json(_defined), ETag, WriteCount, Replayed),
                 new(
                     200,
                     "The table was redefined; kv always gets this status, because it is built in.",
@@ -292,8 +293,9 @@ internal static class TableSpec
         return new("ensureTable", "Creates a table, or adds the columns and indexes that it lacks.")
         {
             Description =
-                "It widens columns and raises quotas, and never drops, narrows or erases. Only a change needs the role "
-                + "admin. A contradiction or a failed index gets 409. The request is always safe to repeat.",
+                "It widens columns and raises quotas, and never drops, narrows or erases. The role admin is "
+                + "needed only if something changes. A definition that contradicts the existing table or a "
+                + "failed index gets 409. The request is always safe to repeat.",
             Parameters =
             [
                 CommonSpec.TableName,
@@ -303,7 +305,7 @@ internal static class TableSpec
             Body = Body.Json(Named("TableSchema", AllOf(_definition, ObjectOf(Optional("indexes", ArrayOf(index)))))),
             Responses =
             [
-                new(201, "The table is new.", ensured),
+                new(201, "The table was created.", ensured),
                 new(200, "The table existed, or this was a dry run.", ensured),
                 new(202, "An index is still being built.", ensured),
             ],
@@ -315,15 +317,26 @@ internal static class TableSpec
         new("putColumn", "Adds a column to a table, or changes one.")
         {
             Description =
-                "The rules are those of a definition, except that the values of a column that was dropped by DELETE "
-                + "are erased first. Conditions are about the table's definition.",
+                "The rules for changing a table's definition apply, except that the values "
+                + "of a column that was dropped by DELETE are erased first. If-Match and "
+                + "If-None-Match apply to the table's definition.",
             Parameters =
             [
                 .. _ofColumn,
-                InQuery("erase", Bool, "A new column starts empty, even if a definition had only omitted it."),
+                InQuery(
+                    "erase",
+                    Bool,
+                    "Erases old values, so that a new column starts empty even if an "
+                        + "earlier definition had only hidden it by omitting it."
+                ),
             ],
             Body = Body.Json(Named("ColumnSettings", ObjectOf([Optional("name", Text), .. _columnMembers]))),
-            Responses = [Changed(201, "The column is new."), Changed(200, "It was changed."), CommonSpec.Accepted],
+            Responses =
+            [
+                Changed(201, "The column was added."),
+                Changed(200, "The column was changed."),
+                CommonSpec.Accepted,
+            ],
             Problems = [TableAbsent, TableConflict, DiskFull],
         };
 
@@ -336,7 +349,7 @@ internal static class TableSpec
         };
 
     private static Response Changed(int status, string text) =>
-        new(status, $"{text} This is the table's definition.", Body.Json(_table), ETag, WriteCount, Replayed);
+        new(status, $"{text} The response has the table's definition.", Body.Json(_table), ETag, WriteCount, Replayed);
 
     public static EndpointSpec Delete() =>
         new("deleteTable", "Removes a table and all of its rows, in one revision.")

@@ -106,7 +106,10 @@ internal static class Transact
     /// <summary>Rejects a header such as <c>If-Match</c>; null if the request has none.</summary>
     private static Problem? RejectConditionHeader(Call call) =>
         call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
+            ? Problem.Malformed(
+                header,
+                $"{header} is not allowed on a transaction: put the conditions in the transaction's body instead"
+            )
             : null;
 
     /// <summary>

@@ -77,7 +77,7 @@ internal static class TransactionSpec
             Optional(
                 "then",
                 ArrayOf(OneOperation),
-                $"At most {Transaction.MaximumOperations:N0} operations with those of else."
+                $"At most {Transaction.MaximumOperations:N0} operations in the then and else branches together."
             ),
             Optional("else", ArrayOf(OneOperation))
         )
@@ -131,13 +131,14 @@ internal static class TransactionSpec
     public static EndpointSpec Post() =>
         new(
             "transact",
-            "Applies operations atomically, in one revision, on any tables: those of then when all "
-                + "conditions are true, those of else otherwise, in order, each seeing what those before it did."
+            "Applies operations atomically, in one revision, on any tables. The then branch "
+                + "runs if all conditions are true, and the else branch otherwise. Operations run in "
+                + "order, and each sees the effects of the earlier ones."
         )
         {
             Description =
-                $"At most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the location: "
-                + $"then[3].key. To write, a token needs the role write.",
+                $"The body may have at most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the "
+                + "location, such as then[3].key. To write, a token needs the role write.",
             Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
             Body = Body.Json(Request),
             Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],

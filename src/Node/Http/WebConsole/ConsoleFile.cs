@@ -43,7 +43,7 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
         return All.TryGetValue(name, out var file)
             ? file.WriteResponseAsync(call)
             : call.RejectAsync(
-                new Problem(ProblemCode.NoSuchResource, "the console has no such file; it begins at /ui", "path")
+                new Problem(ProblemCode.NoSuchResource, "the console has no such file; its start page is /ui", "path")
             );
     }
 
@@ -107,7 +107,7 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
             ".js" => "text/javascript; charset=utf-8",
             ".svg" => "image/svg+xml",
             var other => throw new InvalidOperationException(
-                $"the console's file {name} ends in {other}, whose media type is not written down"
+                $"the console's file {name} ends in {other}, whose media type is unknown"
             ),
         };
 }

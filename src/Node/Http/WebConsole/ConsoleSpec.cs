@@ -21,7 +21,7 @@ internal static class ConsoleSpec
         {
             Parameters =
             [
-                InPath("file", Text, "Its name, as the page names it."),
+                InPath("file", Text, "The file name, as referenced by the console's page."),
                 RequestHeaders.IfNoneMatch,
                 .. RequestHeaders.OfNode,
             ],

@@ -347,7 +347,7 @@ public sealed class EtcdAccessTests : IDisposable
         );
         var status = await new EtcdClient(node, ("Origin", "https://evil.example")).FailAsync("KV/Put", Put("a"));
         Assert.Equal(StatusCode.PermissionDenied, status.Code);
-        Assert.Contains("a web page of another site", status.Text, StringComparison.Ordinal);
+        Assert.Contains("is not listed in --allow-origin", status.Text, StringComparison.Ordinal);
         Assert.Equal(0, node.Store.Applied.Revision);
         Assert.Equal(200, (await node.SendAsync("POST", "/v3/kv/put", """{"key":"YQ=="}""")).Status);
     }
