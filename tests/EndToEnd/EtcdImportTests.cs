@@ -84,7 +84,7 @@ public sealed class EtcdImportTests
         );
         Assert.Contains("'etcdctl user passwd ann'", first.Error, StringComparison.Ordinal);
         Assert.Contains("The user 'no/name' is left out", first.Error, StringComparison.Ordinal);
-        Assert.Contains("The user 'web' stays as it is", second.Error, StringComparison.Ordinal);
+        Assert.Contains("The user 'web' was not changed", second.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("'root'", second.Error, StringComparison.Ordinal);
     }
 
@@ -211,7 +211,7 @@ public sealed class EtcdImportTests
         await using var node = await TestNode.LeaderAsync();
         var itself = await RunAsync(node, "import", "--from-etcd", node.Http.BaseAddress!.ToString());
         Assert.Equal(2, itself.ExitCode);
-        Assert.Contains("the cluster itself", itself.Error, StringComparison.Ordinal);
+        Assert.Contains("the target cluster itself", itself.Error, StringComparison.Ordinal);
 
         var nobody = await RunAsync(
             node,

@@ -13,7 +13,7 @@ internal static class AddCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var key = new Argument<string>("key") { Description = "The row's key." };
-        var by = new Argument<decimal>("by") { Description = "The amount, as 1 or -0.5.", CustomParser = Number };
+        var by = new Argument<decimal>("by") { Description = "The amount, such as 1 or -0.5.", CustomParser = Number };
         var table = new Option<string?>("--table")
         {
             Description = "The row's table; with --column.",
@@ -40,7 +40,7 @@ internal static class AddCommand
             var hasColumn = result.GetResult(column) is not null;
             if (hasTable != hasColumn)
             {
-                result.AddError("--table and --column go together.");
+                result.AddError("--table and --column must be used together.");
             }
         });
         command.SetAction(
@@ -132,8 +132,8 @@ internal static class AddCommand
             var text = (await client.GetAsync(key, cancellation: context.Cancellation)).Row?.Text ?? "";
             var number = text.Trim().Trim('\uFEFF');
             return number != text && decimal.TryParse(number, NumberStyles.Float, CultureInfo.InvariantCulture, out _)
-                ? $"The value is {number} with a line end, a space or a byte-order mark beside it; echo writes a line "
-                    + $"end. Put the number again without it."
+                ? $"The value is {number} plus a newline, a space or a byte-order mark (echo adds a newline). "
+                    + "Put the number again without it."
                 : null;
         }
         catch (RaftClusterException)
@@ -154,7 +154,7 @@ internal static class AddCommand
             )
         )
         {
-            result.AddError($"'{text}' is not a number; write 1 or -0.5.");
+            result.AddError($"'{text}' is not a number; use a value such as 1 or -0.5.");
         }
 
         return number;

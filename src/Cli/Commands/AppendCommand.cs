@@ -9,7 +9,11 @@ internal static class AppendCommand
     {
         var key = new Argument<string>("key") { Description = "The row's key." };
         var text = InputValue.Argument("text", "The text to add");
-        var command = new Command("append", "Adds text to the end of a value, and makes a missing row.") { key, text };
+        var command = new Command("append", "Appends text to a value. Creates the row if it does not exist.")
+        {
+            key,
+            text,
+        };
         var write = new WriteOptionsOf(command, conditions: false);
         command.SetAction(
             CommandContext.ClientAction(

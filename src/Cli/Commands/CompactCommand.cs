@@ -13,19 +13,21 @@ internal static class CompactCommand
         var keep = new Option<long?>("--keep")
         {
             Description =
-                "The oldest revision that stays readable: from 1 to the newest. Default: the newest, "
-                + "so that all history goes.",
+                "The oldest revision that stays readable: from 1 to the newest. Default: the newest, which "
+                + "drops all history.",
             HelpName = "revision",
         };
         var older = new Option<TimeSpan?>("--older")
         {
-            Description = "Drops what is older than this, as 10m, 48h or 7d.",
+            Description = "Drops the history that is older than this, such as 10m, 48h or 7d.",
             HelpName = "age",
             CustomParser = result => Durations.ParseAge(result),
         };
         var force = new Option<bool>("--force")
         {
-            Description = "Also drops history that subscriptions have yet to deliver. They are lost until a replay.",
+            Description =
+                "Also drops history that subscriptions have yet to deliver. Those subscriptions stop, in the "
+                + "state 'lost', until you replay them.",
         };
         var command = new Command(
             "compact",
@@ -40,12 +42,12 @@ internal static class CompactCommand
         {
             if (result.Given(keep) is < 1)
             {
-                result.AddError("--keep is a revision, from 1.");
+                result.AddError("--keep must be a revision of 1 or more.");
             }
 
             if (result.GetResult(keep) is not null && result.GetResult(older) is not null)
             {
-                result.AddError("--keep and --older exclude each other: specify one.");
+                result.AddError("--keep and --older can't be used together: specify one.");
             }
         });
         command.SetAction(
@@ -81,9 +83,8 @@ internal static class CompactCommand
                     if (result.HeldBy is { } holders)
                     {
                         await context.Terminal.Error.WriteLineAsync(
-                            $"raftctl: later history stays until these subscriptions deliver it: "
-                                + $"{string.Join(", ", holders)}; "
-                                + "--force drops it, and they lose those events."
+                            "raftctl: newer history is retained until these subscriptions deliver it: "
+                                + $"{string.Join(", ", holders)}; --force drops it, and they lose those events."
                         );
                     }
 

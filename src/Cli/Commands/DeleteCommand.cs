@@ -36,11 +36,11 @@ internal static class DeleteCommand
             var deletesMany = result.Given(prefix) is not null || result.Given(all);
             if (deletesOne == deletesMany)
             {
-                result.AddError("Name a key, or --prefix, or --all.");
+                result.AddError("Specify a key, --prefix or --all.");
             }
             else if (deletesMany && string.IsNullOrEmpty(result.Given(prefix)) && !result.Given(all))
             {
-                result.AddError("An empty prefix is every row: add --all if that is meant.");
+                result.AddError("An empty prefix matches every row: add --all to delete all rows.");
             }
             else if (result.Given(all) && !string.IsNullOrEmpty(result.Given(prefix)))
             {

@@ -58,13 +58,14 @@ internal static class DeviceCommand
     {
         var keys = new Argument<string[]>("device")
         {
-            Description = "Devices, as the list names them.",
+            Description = "The devices, as 'device list' prints them.",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var token = OfToken("All devices whose last upload came with this token.");
         var command = new Command(
             "forget",
-            "Forgets devices. One that is still in use gets a new id, and keeps its writes as rejected."
+            "Removes the cluster's record of devices. A device that is still in use gets a new id, and keeps "
+                + "its pending writes locally as rejected."
         )
         {
             keys,
@@ -76,7 +77,7 @@ internal static class DeviceCommand
             var hasToken = result.GetResult(token) is not null;
             if (hasKeys == hasToken)
             {
-                result.AddError("Name either devices or --of-token.");
+                result.AddError("Specify either devices or --of-token.");
             }
         });
         command.SetAction(

@@ -10,7 +10,7 @@ internal sealed class ExpiryOptionsOf
 
     private readonly Option<long?> _lease = new("--lease")
     {
-        Description = "The row disappears with this lease.",
+        Description = "Attaches the row to this lease. The row is deleted when the lease ends.",
         HelpName = "id",
     };
 
@@ -24,7 +24,7 @@ internal sealed class ExpiryOptionsOf
         {
             if (result.GetResult(_ttl) is not null && result.GetResult(_lease) is not null)
             {
-                result.AddError("--ttl and --lease exclude each other.");
+                result.AddError("--ttl and --lease can't be used together.");
             }
         });
     }

@@ -16,7 +16,13 @@ internal static class FailoverCommand
             Description = "The next leader. Default: the reachable node with the longest log.",
             HelpName = "node",
         };
-        var command = new Command("failover", "Makes a node the leader if there is none. A live leader stays.") { to };
+        var command = new Command(
+            "failover",
+            "Makes a node the leader if there is none. It never replaces a running leader."
+        )
+        {
+            to,
+        };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -35,7 +41,7 @@ internal static class FailoverCommand
                             ExitCodes.Unavailable,
                             "unreachable",
                             "no node could be reached, except ones that are drained or being rebuilt",
-                            "Name the nodes with --endpoints or RAFT_ENDPOINTS."
+                            "Specify the nodes with --endpoints or RAFT_ENDPOINTS."
                         );
                     }
 

@@ -16,7 +16,7 @@ internal static class LeaderCommand
         };
         var transfer = new Command(
             "transfer",
-            "Hands the leadership over. Writes wait for some milliseconds, and none is lost."
+            "Transfers the leadership to another node. Writes wait for some milliseconds, and none is lost."
         )
         {
             to,
@@ -45,14 +45,14 @@ internal static class LeaderCommand
                         : context.Fail(
                             ExitCodes.Unavailable,
                             "no-leader",
-                            $"{status.Node} knows no leader",
-                            "A majority of the members must run and reach each other; "
-                                + "with --failover manual, 'raftctl failover' makes one."
+                            $"{status.Node} reports no leader",
+                            "A majority of the members must run and reach each other; with --failover manual, "
+                                + "'raftctl failover' elects a leader."
                         );
                 }
             )
         );
-        return new Command("leader", "Shows the leader, or hands the leadership over.") { transfer, show };
+        return new Command("leader", "Shows the leader, or transfers the leadership.") { transfer, show };
     }
 
     internal static async Task<int> ShowAsync(CommandContext context, LeaderInfo? leader)

@@ -172,7 +172,7 @@ internal static class Listing
         if (more)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"The first {Screenful} rows; --limit shows more, --count counts them."
+                $"Showing the first {Screenful} rows; --limit shows more, --count counts them."
             );
         }
 

@@ -12,8 +12,8 @@ internal static class LogCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new(
             "log",
-            "Reads a node's log from its disk, whether the node runs or not, and changes nothing.\n\n"
-                + "Additional exit codes: 0 sound, 3 there is no log that can be read, 5 the disk fails, 7 damaged."
+            "Reads a node's Raft log from its disk, whether the node runs or not, and changes nothing.\n\n"
+                + "Additional exit codes: 0 intact, 3 there is no log that can be read, 5 the disk fails, 7 corrupt."
         )
         {
             Dump(terminal, globals),
@@ -40,7 +40,7 @@ internal static class LogCommand
             {
                 if (result.Given(option) is < 0)
                 {
-                    result.AddError($"{option.Name} is 0 or more.");
+                    result.AddError($"{option.Name} must be 0 or more.");
                 }
             }
         });
@@ -65,7 +65,7 @@ internal static class LogCommand
         var data = Data();
         var command = new Command(
             "verify",
-            "Checks all of a log: totals, first and last entry, everything that is damaged."
+            "Verifies the whole Raft log, and prints totals, the first and last entry, and any corruption."
         )
         {
             data,
@@ -83,7 +83,7 @@ internal static class LogCommand
     private static Option<string> Data() =>
         new("--data")
         {
-            Description = "One node's data folder, or the log folder in it.",
+            Description = "One node's data directory, or the log directory in it.",
             HelpName = "folder",
             Required = true,
         };

@@ -17,7 +17,7 @@ internal static class MemberCommand
         {
             Listing(terminal, globals),
             Adding(terminal, globals),
-            Role(terminal, globals, "promote", "voter", "Gives a learner that has caught up a vote."),
+            Role(terminal, globals, "promote", "voter", "Promotes a learner that has caught up to a voter."),
             Role(terminal, globals, "demote", "learner", "Turns a voter into a learner. The member keeps its replica."),
             Moving(terminal, globals),
             Setting(terminal, globals),
@@ -96,16 +96,19 @@ internal static class MemberCommand
         var url = new Option<string?>("--url") { Description = "The new base URL of its HTTP API.", HelpName = "url" };
         var peer = new Option<string?>("--peer")
         {
-            Description = "The new address for the other nodes.",
+            Description = "The member's new peer address, which the other nodes connect to.",
             HelpName = "ip:port",
         };
-        var force = new Option<bool>("--force") { Description = "Moves it even if the cluster loses its quorum." };
+        var force = new Option<bool>("--force")
+        {
+            Description = "Changes the addresses even if the cluster loses its quorum.",
+        };
         var command = new Command("move", "Changes a member's addresses.") { id, url, peer, force };
         command.Validators.Add(result =>
         {
             if (result.GetResult(url) is null && result.GetResult(peer) is null)
             {
-                result.AddError("State --url, --peer or both.");
+                result.AddError("Specify --url, --peer or both.");
             }
         });
         command.SetAction(
@@ -133,20 +136,23 @@ internal static class MemberCommand
         var id = Id("id", "The member's name.");
         var zone = new Option<string?>("--zone")
         {
-            Description = "Members of a zone may fail together.",
+            Description = "The member's zone: a failure domain, such as a rack or an availability zone.",
             HelpName = "name",
         };
         var weight = new Option<int?>("--weight")
         {
-            Description = "Its share of the partitions: usually 100, and 0 for none.",
+            Description =
+                "The member's relative share of the partitions of sharded tables: usually 100, and 0 for none.",
             HelpName = "number",
         };
         var priority = new Option<int?>("--priority")
         {
-            Description = "From 0 to 1000, usually 100. The healthy voter with the highest one leads.",
+            Description =
+                "The leader priority, from 0 to 1000, usually 100. The healthy voter with the highest priority "
+                + "becomes the leader.",
             HelpName = "number",
         };
-        var command = new Command("set", "Changes a member's priority, or its zone and weight for placed tables.")
+        var command = new Command("set", "Changes a member's priority, or its zone and weight for sharded tables.")
         {
             id,
             priority,
@@ -159,7 +165,7 @@ internal static class MemberCommand
             var setsPlacement = result.GetResult(zone) is not null || result.GetResult(weight) is not null;
             if (setsPlacement == (result.GetResult(priority) is not null))
             {
-                result.AddError("State --zone, --weight or both. Or state --priority alone.");
+                result.AddError("Specify --zone, --weight or both, or else --priority alone.");
             }
         });
         command.SetAction(
@@ -214,16 +220,19 @@ internal static class MemberCommand
         var peer = Peer();
         var within = new Option<TimeSpan>("--within")
         {
-            Description = "How long the new node may take to catch up, as 10m.",
+            Description = "How long the new node may take to catch up, such as 10m.",
             HelpName = "time",
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromMinutes(10),
         };
-        var ifExists = new Option<bool>("--if-exists") { Description = "Succeeds if the replacement is complete." };
+        var ifExists = new Option<bool>("--if-exists")
+        {
+            Description = "Succeeds if the replacement is already complete.",
+        };
         var command = new Command(
             "replace",
-            "Adds a member, waits until it has a vote, and removes another one. "
-                + "Start the new node with --join meanwhile."
+            "Adds a member, waits until it is a voter, and removes another one. Start the new node with --join "
+                + "meanwhile."
         )
         {
             old,
@@ -285,10 +294,9 @@ internal static class MemberCommand
 
         if (oldMember == replacement)
         {
-            return $"{oldMember} can't replace itself: give the new node another name. "
-                + $"Where only its disk was lost, 'raftctl member remove {oldMember}' "
-                + $"and 'raftctl member add {oldMember}' make room for it; "
-                + $"then start it with an empty folder and --join.";
+            return $"{oldMember} can't replace itself: give the new node another name. If only its disk was lost, "
+                + $"run 'raftctl member remove {oldMember}' and 'raftctl member add {oldMember}', then start it "
+                + "with an empty directory and --join.";
         }
 
         // The replacement votes already if an interrupted command is repeated: 3 voters have become 4, and go back
@@ -298,8 +306,8 @@ internal static class MemberCommand
         var losesFaultTolerance = (voters - 2) / 2 < (voters - 1) / 2;
         if (votesAlready && losesFaultTolerance)
         {
-            return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. "
-                + $"'raftctl member remove {oldMember}' only removes {oldMember}.";
+            return $"{replacement} is already a voter, and can't be a replacement: specify a new node. 'raftctl "
+                + $"member remove {oldMember}' only removes {oldMember}.";
         }
 
         return null;
@@ -337,8 +345,8 @@ internal static class MemberCommand
             if (time.GetElapsedTime(started) > within)
             {
                 throw new RaftClusterException(
-                    $"{id} is a learner and did not catch up within {Durations.Short(within)}; "
-                        + $"nothing was removed, and 'raftctl member list' shows how far it is.",
+                    $"{id} is a learner and did not catch up within {Durations.Short(within)}; nothing was "
+                        + "removed, and 'raftctl member list' shows its lag.",
                     Outcome.NotApplied,
                     endpoint: null,
                     inner: null
@@ -370,7 +378,7 @@ internal static class MemberCommand
                         ExitCodes.OutcomeUnknown,
                         unknown.Code ?? "outcome-unknown",
                         unknown.Message,
-                        "'raftctl member list' shows whether the change was made; making it again does no harm."
+                        "'raftctl member list' shows whether the change was made; it is safe to repeat the command."
                     );
                 }
             }
@@ -406,7 +414,7 @@ internal static class MemberCommand
         if (!info.Committed)
         {
             await context.Terminal.Error.WriteLineAsync(
-                "raftctl: this is not committed yet, and may still change back."
+                "raftctl: this membership change is not committed yet, and may still be rolled back."
             );
         }
 
@@ -454,24 +462,25 @@ internal static class MemberCommand
     private static Argument<string> Id(string name, string description) => new(name) { Description = description };
 
     private static Argument<string> Url() =>
-        new("url") { Description = "The base URL of its HTTP API, as http://10.0.0.4:8001." };
+        new("url") { Description = "The base URL of its HTTP API, such as http://10.0.0.4:8001." };
 
     private static Argument<string> Peer() =>
-        new("peer") { Description = "The address at which the node listens for other nodes, as 10.0.0.4:7001." };
+        new("peer") { Description = "The address at which the node listens for other nodes, such as 10.0.0.4:7001." };
 
     private static Option<string> Promote()
     {
         var option = new Option<string>("--promote")
         {
             Description =
-                "How it gets a vote: auto when it has caught up, manual, or never. By default its node decides.",
+                "When the learner becomes a voter: auto (once it has caught up), manual, or never. By default "
+                + "the node's own setting applies.",
             HelpName = "way",
         };
         option.Validators.Add(result =>
         {
             if (result.GetValueOrDefault<string>() is { } mode && !_promotionModes.Contains(mode))
             {
-                result.AddError("--promote is auto, manual or never.");
+                result.AddError("--promote must be auto, manual or never.");
             }
         });
         return option;

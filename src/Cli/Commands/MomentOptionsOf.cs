@@ -14,7 +14,7 @@ internal sealed class MomentOptionsOf
         : this(
             command,
             new("--rev") { Description = "Reads as of this revision.", HelpName = "revision" },
-            new("--at") { Description = "Reads as of this time, as 2030-01-31T14:04:00+01:00." }
+            new("--at") { Description = "Reads as of this time, such as 2030-01-31T14:04:00+01:00." }
         ) { }
 
     internal MomentOptionsOf(Command command, Option<long?> revision, Option<DateTimeOffset?> time)
@@ -36,7 +36,7 @@ internal sealed class MomentOptionsOf
         {
             if (result.GetResult(revision) is not null && result.GetResult(time) is not null)
             {
-                result.AddError($"{revision.Name} and {time.Name} exclude each other.");
+                result.AddError($"{revision.Name} and {time.Name} can't be used together.");
             }
         });
     }

@@ -16,7 +16,7 @@ internal static class PutCommand
         };
         var ttl = new Option<TimeSpan?>("--ttl")
         {
-            Description = "The row expires after this time, as 30s.",
+            Description = "The row expires after this time, such as 30s.",
             HelpName = "time",
             CustomParser = result => Durations.ParseAge(result),
         };

@@ -10,10 +10,14 @@ internal sealed class RangeOptionsOf
         Description = "Only keys with this prefix.",
         HelpName = "prefix",
     };
-    private readonly Option<string?> _start = new("--start") { Description = "From this key on.", HelpName = "key" };
+    private readonly Option<string?> _start = new("--start")
+    {
+        Description = "The first key of the range (inclusive).",
+        HelpName = "key",
+    };
     private readonly Option<string?> _end = new("--end")
     {
-        Description = "Up to this key, without it.",
+        Description = "The end key of the range (exclusive).",
         HelpName = "key",
     };
     private readonly Option<long?> _limit = new("--limit")
@@ -21,9 +25,9 @@ internal sealed class RangeOptionsOf
         Description = "The maximum number of rows to list.",
         HelpName = "rows",
     };
-    private readonly Option<bool> _keys = new("--keys") { Description = "Only the keys." };
-    private readonly Option<bool> _count = new("--count") { Description = "Only how many there are." };
-    private readonly Option<bool> _descending = new("--desc") { Description = "From the last row to the first." };
+    private readonly Option<bool> _keys = new("--keys") { Description = "Prints only the keys." };
+    private readonly Option<bool> _count = new("--count") { Description = "Prints only the number of rows." };
+    private readonly Option<bool> _descending = new("--desc") { Description = "Lists the rows in reverse order." };
 
     internal RangeOptionsOf(Command command)
     {
@@ -36,7 +40,7 @@ internal sealed class RangeOptionsOf
         {
             if (result.Given(_limit) is < 1)
             {
-                result.AddError("--limit is 1 or more.");
+                result.AddError("--limit must be 1 or more.");
             }
         });
     }

@@ -14,14 +14,16 @@ internal sealed class ReadOptionsOf
 
     private readonly Option<TimeSpan?> _staleness = new("--max-staleness")
     {
-        Description = "With --consistency bounded: how far behind the leader the response may be, as 500ms.",
+        Description = "With --consistency bounded: how far behind the leader the response may be, such as 500ms.",
         HelpName = "time",
         CustomParser = result => Durations.Parse(result),
     };
 
     private readonly Option<bool> _noFallback = new("--no-fallback")
     {
-        Description = "Fails if the node can't reach that level, rather than ask the leader or fewer replicas.",
+        Description =
+            "Fails if the node can't provide the requested consistency, instead of falling back to the leader "
+            + "or fewer replicas.",
     };
 
     private readonly MomentOptionsOf _moment;

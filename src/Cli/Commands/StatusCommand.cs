@@ -171,8 +171,8 @@ internal static class StatusCommand
         {
             var problem = view switch
             {
-                { IsForeign: true } => "is none of these",
-                { Denied: not null } => "refuses to say",
+                { IsForeign: true } => "is not a member of this cluster",
+                { Denied: not null } => "denied the status request",
                 { IsReplica: true } => "is a read replica, and unreachable",
                 _ => "is unreachable",
             };
@@ -204,9 +204,8 @@ internal static class StatusCommand
         foreach (var status in report.Views.Select(view => view.Status).Where(status => status?.IncompleteCopies > 0))
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: the others have yet to fill {status!.Node}'s replica of {status.IncompleteCopies} of the "
-                    + $"tables "
-                    + "without a leader; replace no other disk before that"
+                $"raftctl: {status!.Node}'s replica of {status.IncompleteCopies} of the leaderless tables is "
+                    + "still being copied from the other nodes; do not replace another disk until that is complete"
             );
         }
 
@@ -225,7 +224,7 @@ internal static class StatusCommand
                 ExitCodes.ReplicasDiffer,
                 "replicas-differ",
                 "nodes at the same revision have different state hashes",
-                "Stop writing, keep all data folders, and rebuild the node that differs from the others."
+                "Stop writing, keep all data directories, and rebuild the node that differs from the others."
             );
         }
 
@@ -254,7 +253,7 @@ internal static class StatusCommand
             : context.Fail(
                 ExitCodes.Unavailable,
                 "no-leader",
-                "no reachable node leads",
+                "no reachable node is the leader",
                 "A majority of the members must run and reach each other."
             );
     }

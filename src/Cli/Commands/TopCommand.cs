@@ -10,7 +10,11 @@ internal static class TopCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var minutes = new Option<int>("--minutes") { Description = "How far back.", DefaultValueFactory = _ => 5 };
+        var minutes = new Option<int>("--minutes")
+        {
+            Description = "The length of the recent period to report on.",
+            DefaultValueFactory = _ => 5,
+        };
         _ = minutes.AcceptOnlyFromAmong("1", "2", "3", "4", "5");
         var command = new Command(
             "top",

@@ -15,7 +15,7 @@ internal static class TxnCommand
         };
         var command = new Command(
             "txn",
-            "Does several operations in one revision, or none: those of 'then' if all conditions hold, "
+            "Runs several operations atomically, in one revision: those of 'then' if all conditions hold, "
                 + "otherwise those of 'else'.\n"
                 + "Prints the response, a JSON object. Exit code 3 when the conditions did not hold.\n\n"
                 + "  {\"if\":   "
@@ -25,8 +25,8 @@ internal static class TxnCommand
                 + "            "
                 + "{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"
                 + "   \"else\": [{\"op\":\"get\",\"table\":\"accounts\",\"key\":\"ada\"}]}\n\n"
-                + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: "
-                + "revision, version, created, exists, value,\n"
+                + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: revision, "
+                + "version, created, exists, value,\n"
                 + "or a column's value; op is one of eq, ne, lt, le, gt, ge. The default table is kv."
         )
         {

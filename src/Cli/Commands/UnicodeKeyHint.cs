@@ -40,8 +40,8 @@ internal static class UnicodeKeyHint
         {
             if (other != key && await exists(other))
             {
-                return $"There is one whose key looks the same and has its accents spelt the other way (Unicode's "
-                    + $"NFC and NFD): \"$(printf '{Octal(other)}')\" names it.";
+                return "A row exists whose key looks the same but has a different Unicode normalization (NFC or "
+                    + $"NFD): specify it as \"$(printf '{Octal(other)}')\".";
             }
         }
 

@@ -40,7 +40,8 @@ internal static class UpgradeCommand
                 old.Problem is { Status: not 404, Detail: { } why }
                     ? why
                     : "a node runs an older release; nothing was done",
-                "Start every member with the new release, and without --state-version. 'raftctl status' shows which."
+                "Start every member with the new release, and without --state-version. 'raftctl status' shows "
+                    + "each member's version."
             );
         }
 

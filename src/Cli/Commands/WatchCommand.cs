@@ -14,7 +14,7 @@ internal static class WatchCommand
     {
         var from = new Option<long?>("--from")
         {
-            Description = "From this revision on; 0 for all rows first. Default: from now on.",
+            Description = "Starts at this revision; 0 prints all existing rows first. Default: only new changes.",
             HelpName = "revision",
         };
         var table = new Option<string?>("--table") { Description = "Only rows of this table.", HelpName = "name" };
@@ -30,16 +30,16 @@ internal static class WatchCommand
         };
         var limit = new Option<long?>("--limit")
         {
-            Description = "Ends after this number of transactions.",
+            Description = "Exits after this number of transactions.",
             HelpName = "number",
         };
         var command = new Command(
             "watch",
-            "Follows changes until interrupted. Prints revision, operation, table, key and value, "
-                + "tab separated; with --json the\n"
-                + "whole transaction a line. When its node is lost, it continues at another one. "
-                + "After --timeout without a node,\n"
-                + "it ends, and standard error says where to continue."
+            "Follows changes until interrupted. Prints revision, operation, table, key and value, tab "
+                + "separated; with --json one\n"
+                + "transaction per line. When its node is lost, it continues at another one. After --timeout without "
+                + "a node,\n"
+                + "it exits, and standard error says where to continue."
         )
         {
             table,
@@ -50,23 +50,23 @@ internal static class WatchCommand
         var start = new MomentOptionsOf(
             command,
             from,
-            new("--since") { Description = "After this time, as 2030-01-31T14:04:00+01:00." }
+            new("--since") { Description = "Starts after this time, such as 2030-01-31T14:04:00+01:00." }
         );
         command.Validators.Add(result =>
         {
             if (result.Given(from) is < 0)
             {
-                result.AddError("--from is 0 or more.");
+                result.AddError("--from must be 0 or more.");
             }
 
             if (result.Given(limit) is < 1)
             {
-                result.AddError("--limit is 1 or more.");
+                result.AddError("--limit must be 1 or more.");
             }
 
             if (result.Given(op) is { } text && Kinds(text) is null)
             {
-                result.AddError($"--op is a list of insert, update, delete, not '{text}'.");
+                result.AddError($"--op must be a list of insert, update, delete, not '{text}'.");
             }
         });
         command.SetAction(
@@ -158,7 +158,7 @@ internal static class WatchCommand
         if (feed.Next is { } next)
         {
             await context.Terminal.Error.WriteLineAsync(
-                string.Create(CultureInfo.InvariantCulture, $"--from {next} continues here.")
+                string.Create(CultureInfo.InvariantCulture, $"Use --from {next} to resume the watch.")
             );
         }
     }

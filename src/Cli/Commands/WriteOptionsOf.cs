@@ -22,8 +22,8 @@ internal sealed class WriteOptionsOf
     private readonly Option<Durability> _durability = new("--durability")
     {
         Description =
-            "When the write counts as done: on the disks of a quorum, of all voters, "
-            + "or of the leader only (then it may be lost).",
+            "When the write is acknowledged: once it is on the disks of a quorum, of all voters, or of the "
+            + "leader only (then it may be lost).",
         DefaultValueFactory = _ => Durability.Quorum,
         HelpName = "level",
     };
@@ -31,8 +31,8 @@ internal sealed class WriteOptionsOf
     private readonly Option<Fence[]> _fences = new("--fence")
     {
         Description =
-            "Writes only while this lock is held with this fence, as 'name;N'; may be repeated. Default: "
-            + "RAFT_FENCE, as 'raftctl lock' sets it.",
+            "Writes only while this lock is held with this fencing token, as 'name;N'; may be repeated. "
+            + "Default: RAFT_FENCE, as 'raftctl lock' sets it.",
         HelpName = "fence",
         CustomParser = result => [.. result.Tokens.Select(token => FenceOf(result, token.Value))],
         Arity = ArgumentArity.OneOrMore,
@@ -41,8 +41,8 @@ internal sealed class WriteOptionsOf
     private readonly Option<string?> _key = new("--idempotency-key")
     {
         Description =
-            "The write's own key. The write happens once, however often it is sent with this key, "
-            + "also by another process. Default: a new key.",
+            "The idempotency key. The write happens once, however often it is sent with this key, even by "
+            + "another process. Default: a new key.",
         HelpName = "key",
     };
 
@@ -63,7 +63,7 @@ internal sealed class WriteOptionsOf
         {
             if (result.GetResult(_ifMatch) is not null && result.GetResult(_ifNoneMatch) is not null)
             {
-                result.AddError("--if-match and --if-none-match exclude each other.");
+                result.AddError("--if-match and --if-none-match can't be used together.");
             }
 
             if (result.Given(_key) is { } key && ValidateKey(key) is { } error)
@@ -112,14 +112,14 @@ internal sealed class WriteOptionsOf
             null or "" => [],
             var text => Fence.TryParse(text, out var fence)
                 ? [fence]
-                : throw new ArgumentException($"RAFT_FENCE: '{text}' is not a fence; it is written name;N."),
+                : throw new ArgumentException($"RAFT_FENCE: '{text}' is not a fencing token; the format is name;N."),
         };
 
     private static Fence FenceOf(ArgumentResult result, string text)
     {
         if (!Fence.TryParse(text, out var fence))
         {
-            result.AddError($"'{text}' is not a fence; write 'name;N', with N from 1.");
+            result.AddError($"'{text}' is not a fencing token; use 'name;N', where N is 1 or more.");
         }
 
         return fence;
@@ -157,7 +157,7 @@ internal sealed class WriteOptionsOf
             return one(revision);
         }
 
-        result.AddError($"'{text}' is not a revision; write a number from 1, or '*'.");
+        result.AddError($"'{text}' is not a revision; use a positive integer, or '*'.");
         return Precondition.None;
     }
 }

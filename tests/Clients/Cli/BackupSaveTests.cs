@@ -126,8 +126,8 @@ public sealed class BackupSaveTests : IDisposable
 
         Assert.True(await saving == ExitCodes.Ok, prompt.Error);
         Assert.Equal("n1", JsonDocument.Parse(prompt.Out).RootElement.GetProperty("node").GetString());
-        Assert.Contains("n2 does not respond, and is passed over", prompt.Error, StringComparison.Ordinal);
-        Assert.Contains("n3 does not respond, and is passed over", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("n2 does not respond, and is skipped", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("n3 does not respond, and is skipped", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -160,7 +160,7 @@ public sealed class BackupSaveTests : IDisposable
         await System.IO.File.WriteAllTextAsync(File, "mine", TestContext.Current.CancellationToken);
         var prompt = new Prompt { Endpoints = node.Self.Url.ToString() };
         Assert.Equal(ExitCodes.Local, await prompt.RunAsync("backup", "save", File));
-        Assert.Contains("is there already", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("already exists", prompt.Error, StringComparison.Ordinal);
         Assert.Equal("mine", await System.IO.File.ReadAllTextAsync(File, TestContext.Current.CancellationToken));
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("backup", "save", File, "--force"));
         using var reader = BackupReader.Open(File);

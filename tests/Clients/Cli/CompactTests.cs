@@ -50,7 +50,7 @@ public sealed class CompactTests
     }
 
     [Theory]
-    [InlineData("compact --keep 0", "--keep is a revision, from 1")]
+    [InlineData("compact --keep 0", "--keep must be a revision of 1 or more")]
     [InlineData("compact --keep x", "x")]
     [InlineData("compact --older soon", "'soon' is not a time")]
     [InlineData("compact --keep 1 --older 1h", "specify one")]

@@ -128,8 +128,8 @@ public sealed class ImportTests : IAsyncLifetime
             { "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":", "", ExitCodes.Usage, "line 2, byte 8, is not JSON" },
             { "{\"key\":\"a\"}", "", ExitCodes.Usage, "it has no value: was it listed with --keys?" },
             { """{"key":"a","value":null}""", "", ExitCodes.Usage, "its value is null" },
-            { """{"key":"a","value":"\ud800"}""", "", ExitCodes.Usage, "half a surrogate pair" },
-            { """{"key":"a","value":"1","contentType":5}""", "", ExitCodes.Usage, "its contentType is no text" },
+            { """{"key":"a","value":"\ud800"}""", "", ExitCodes.Usage, "an unpaired surrogate" },
+            { """{"key":"a","value":"1","contentType":5}""", "", ExitCodes.Usage, "its contentType is not a string" },
             { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is not JSON: a typographic character" },
             { "5", "", ExitCodes.Usage, "line 1 has a number where a row is expected" },
             { """["a","b"]""", "", ExitCodes.Usage, "line 1 has a text where a row is expected" },
@@ -137,9 +137,9 @@ public sealed class ImportTests : IAsyncLifetime
                 """{"revision":5,"changes":[]}""",
                 "",
                 ExitCodes.Usage,
-                "it is a change, as 'raftctl watch --json' prints them"
+                "it is a change event from 'raftctl watch --json'"
             },
-            { """{"kvs":[{"key":"a","value":""}]}""", "", ExitCodes.Usage, "its key is no base64" },
+            { """{"kvs":[{"key":"a","value":""}]}""", "", ExitCodes.Usage, "its key is not valid base64" },
             {
                 """{"kvs":[{"key":"YQ==","mod_revision":2}]}""",
                 "",
@@ -150,20 +150,20 @@ public sealed class ImportTests : IAsyncLifetime
                 """{"key":"a","value":"ODA4MA=="}""",
                 "",
                 ExitCodes.Usage,
-                "every value can be text or base64: --format says which"
+                "every value could be text or base64: specify --format"
             },
             { """[{"flags":0}]""", "", ExitCodes.Usage, "it has no key" },
             {
                 """{"key":"a","value":{"n":1}}""",
                 "",
                 ExitCodes.Usage,
-                "it has columns: --table says which table it goes to"
+                "it has columns: specify the target table with --table"
             },
             { """{"key":"a","value":"1"}""", "--table users", ExitCodes.Usage, "it has no columns" },
             { """{"key":"a","value":{"n":1}}""", "--table users", ExitCodes.NotFound, "users" },
             { "", "--to x", ExitCodes.Usage, "--to requires --prefix" },
-            { "", "--others keep", ExitCodes.Usage, "--others goes with --from-etcd" },
-            { "", "--from-etcd http://127.0.0.1:1", ExitCodes.Usage, "Either a file is imported or --from-etcd" },
+            { "", "--others keep", ExitCodes.Usage, "--others requires --from-etcd" },
+            { "", "--from-etcd http://127.0.0.1:1", ExitCodes.Usage, "Specify either a file or --from-etcd" },
         };
 
     [Theory]
@@ -240,7 +240,7 @@ public sealed class ImportTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Rejected, await stopped.RunAsync("import", "-"));
         Assert.Contains(
-            "The row 'big' on line 101 was not written, and ended it; 100 rows were written.",
+            "The row 'big' on line 101 was not written, so the import stopped; 100 rows were written.",
             stopped.Error,
             StringComparison.Ordinal
         );

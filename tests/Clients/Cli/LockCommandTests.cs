@@ -63,7 +63,7 @@ public sealed class LockCommandTests : IAsyncLifetime
 
         Assert.Equal(0, await prompt.RunAsync("lock", "--owner", "me", "--", "jobs", "true"));
         Assert.StartsWith(
-            "raftctl: no name stands before '--', so 'jobs' is the name, and 'true' runs.",
+            "raftctl: no name was given before '--', so 'jobs' is used as the name and 'true' as the command.",
             prompt.Error,
             StringComparison.Ordinal
         );
@@ -314,7 +314,7 @@ public sealed class LockCommandTests : IAsyncLifetime
             await prompt.RunAsync("lock", "m", "-e", "http://127.0.0.1:1", "--timeout", "5s", "--", "true")
         );
         Assert.StartsWith(
-            "raftctl: no node can be reached, and it is tried until one can: 127.0.0.1:1: ",
+            "raftctl: no node can be reached; retrying until one responds: 127.0.0.1:1: ",
             prompt.Error,
             StringComparison.Ordinal
         );
@@ -551,7 +551,7 @@ public sealed class LockCommandTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Ok, await leader.RunAsync("elect", "leader", "jobs"));
         Assert.Equal("n1:80", leader.Out.Trim());
         Assert.Equal(ExitCodes.NotFound, await nobody.RunAsync("elect", "leader", "no"));
-        Assert.Equal("raftctl: nobody leads 'no'", nobody.Error.Trim());
+        Assert.Equal("raftctl: the election 'no' has no leader", nobody.Error.Trim());
     }
 
     /// <summary>The lease is there when the lock is granted, and gone when its first keep-alive is due.</summary>

@@ -44,7 +44,7 @@ public sealed class LogTests : IDisposable
     [Theory]
     [InlineData("log", "command")]
     [InlineData("log dump", "--data")]
-    [InlineData("log dump --data a --from -1", "--from is 0 or more")]
+    [InlineData("log dump --data a --from -1", "--from must be 0 or more")]
     public async Task A_wrong_command_line_is_told(string line, string said)
     {
         var prompt = new Prompt();

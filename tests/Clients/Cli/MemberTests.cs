@@ -140,7 +140,7 @@ public sealed class MemberTests
 
     [Theory]
     [InlineData("n2", "n2", "n2 can't replace itself")]
-    [InlineData("n1", "n2", "n2 is a member with a vote already")]
+    [InlineData("n1", "n2", "n2 is already a voter")]
     [InlineData("n9", "n4", "There is no member n9")]
     public async Task Replacing_a_member_by_another_member_is_rejected_and_changes_nothing(
         string old,

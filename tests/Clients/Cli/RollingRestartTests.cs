@@ -119,9 +119,9 @@ public sealed class RollingRestartTests : IAsyncLifetime
     [InlineData("partitioned", "n3 can't connect to n1: timed out")]
     [InlineData("behind", "n3 is 5000 entries behind")]
     [InlineData("rebuilding", "n3 is being rebuilt: its log was damaged")]
-    [InlineData("drained", "n3 is drained, and could not lead: 'raftctl node undrain n3'")]
+    [InlineData("drained", "n3 is drained, and could not become the leader: run 'raftctl node undrain n3'")]
     [InlineData("learner", "2 of the 2 voters are needed to commit anything, and without n2 only 1 would be left")]
-    [InlineData("leaderless", "n1 knows no leader")]
+    [InlineData("leaderless", "n1 reports no leader")]
     public async Task Rolling_restart_stops_no_node_while_another_is_unhealthy(string state, string why)
     {
         _nodes["n3"].State = state;
@@ -164,7 +164,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
             prompt.Error,
             StringComparison.Ordinal
         );
-        Assert.Contains("n2 runs on as before, and is drained no more.", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("n2 is still running, and is no longer drained.", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("No node was restarted.", prompt.Error, StringComparison.Ordinal);
         Assert.Equal(["n2 drained", "n2 undrained"], Happened());
     }

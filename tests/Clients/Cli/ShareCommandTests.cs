@@ -11,7 +11,7 @@ public sealed class ShareCommandTests
     [InlineData(Sum, 0, ExitCodes.Ok, null)]
     [InlineData(Sum, 3, ExitCodes.Rejected, "the column n is a sum")]
     [InlineData("[]", 0, ExitCodes.Ok, null)]
-    [InlineData("[]", 3, ExitCodes.Ok, "the rows of t have no times yet")]
+    [InlineData("[]", 3, ExitCodes.Ok, "the rows of t have no write timestamps yet")]
     public async Task One_list_of_tables_decides_rejection_and_warning(string columns, int rows, int code, string? said)
     {
         await using var node = await FakeNode.StartAsync();

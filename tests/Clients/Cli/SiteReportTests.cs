@@ -49,7 +49,8 @@ public sealed class SiteReportTests
     [Fact]
     public void Comparison_that_does_not_begin_names_backlog_and_causes() =>
         Assert.StartsWith(
-            "it has not begun its part, and has yet to apply 7 of this site's revisions. Its disk may be low",
+            "that site has not started its side of the comparison, and has yet to apply 7 of this site's "
+                + "revisions. It may be low on disk space",
             SiteCompareCommand.WhyNotBegun(backlog: 7),
             StringComparison.Ordinal
         );

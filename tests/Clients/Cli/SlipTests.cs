@@ -217,7 +217,7 @@ public sealed class SlipTests : IAsyncLifetime
         var (code, _, error) = await RunAsync("add n 1");
 
         Assert.Equal(ExitCodes.Rejected, code);
-        Assert.Contains("5 with a line end", error, StringComparison.Ordinal);
+        Assert.Contains("5 plus a newline", error, StringComparison.Ordinal);
     }
 
     [Theory]

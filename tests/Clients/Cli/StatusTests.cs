@@ -182,7 +182,7 @@ public sealed class StatusTests
         var prompt = new Prompt { Endpoints = one.Url };
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("status"));
-        Assert.Contains("no reachable node leads", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("no reachable node is the leader", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]

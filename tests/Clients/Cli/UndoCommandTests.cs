@@ -44,7 +44,7 @@ public sealed class UndoCommandTests
         before = node.Store.Applied.Revision;
         await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
         var prompt = await UndoAsync(node, before, ExitCodes.Ok);
-        Assert.Contains("the index i does not come back", prompt.Out, StringComparison.Ordinal);
+        Assert.Contains("the index i is not restored", prompt.Out, StringComparison.Ordinal);
         await UndoAsync(node, before, ExitCodes.Ok, "--with-indexes --yes");
         Assert.Equal("a", await node.KeysAsync("index=i"));
     }

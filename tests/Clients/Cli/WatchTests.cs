@@ -73,7 +73,7 @@ public sealed class WatchTests : IAsyncLifetime
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("watch", "--from", "3", "--timeout", "1s"));
-        Assert.StartsWith("--from 6 continues here.\n", prompt.Error, StringComparison.Ordinal);
+        Assert.StartsWith("Use --from 6 to resume the watch.\n", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]

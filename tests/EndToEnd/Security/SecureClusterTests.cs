@@ -229,9 +229,9 @@ public sealed class SecureClusterTests : IAsyncLifetime
             $"cd {{files}}; for f in *; do case $f in admin-token) cp $f {_folder}/admin;; "
             + $"ca.crt) cp $f {Certificates};; *) cp $f {Certificates}/{{node}}.${{f#*.}};; esac; done";
         await RotateAsync(ExitCodes.Usage, "token", install);
-        Assert.Contains("would lose them (1)", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("would remove them (1)", prompt.Error, StringComparison.Ordinal);
         await RotateAsync(ExitCodes.Usage, "cert", install, "--folder", own);
-        Assert.Contains("not of the first CA", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("not issued by the first CA", prompt.Error, StringComparison.Ordinal);
         File.WriteAllText(tokens, $"{Admin}\nthe-token-of-a-colleague\n");
         File.WriteAllText(authority, oldAuthority + siteAuthority);
 

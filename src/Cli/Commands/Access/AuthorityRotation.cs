@@ -36,9 +36,9 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         var command = Rotation.CreateCommand(
             terminal,
             globals,
-            "Replaces the CA of the folder on all nodes, while the cluster serves. "
-                + "Run it, give ca.crt to the clients, and run it with --finish.\n\n"
-                + "--exec must put the files in {files} in the place of the node's: ca.crt, or node.crt and node.key.",
+            "Replaces the CA in the certificate directory on all nodes, while the cluster stays online. Run "
+                + "it, give ca.crt to the clients, and run it with --finish.\n\n"
+                + "--exec must replace the node's files with those in {files}: ca.crt, or node.crt and node.key.",
             rotation =>
                 new AuthorityRotation(rotation, rotation.Context.Parsed.GetRequiredValue(folder)).RunAsync(
                     rotation.Context.Parsed.GetValue(finish)
@@ -71,21 +71,25 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
 
             if (trusted.Except(knownFingerprints).Any())
             {
-                return Rotation.Refusal($"{node} trusts a CA that {AuthorityFile} lacks, and would lose it");
+                return Rotation.Refusal(
+                    $"{node} trusts a CA that is not in {AuthorityFile}; the rotation would remove that CA from "
+                        + "the node"
+                );
             }
 
             // If a third CA has signed a node's certificate, this rotation would leave that CA valid.
             if (report.Certificate.Authority != old && report.Certificate.Authority != knownFingerprints[0])
             {
                 return Rotation.Refusal(
-                    $"the certificate of {node} is not of the first CA in {AuthorityFile}, which is the one to replace"
+                    $"the certificate of {node} was not issued by the first CA in {AuthorityFile}, which is the "
+                        + "one to replace"
                 );
             }
         }
 
         if (finishes && !hasBegun)
         {
-            return Rotation.Refusal($"no rotation has begun in {folder}: begin without --finish");
+            return Rotation.Refusal($"no rotation has begun in {folder}: run the command without --finish first");
         }
 
         if (!hasBegun)
@@ -123,7 +127,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         );
         failure =
             await StepAsync(
-                "has a certificate of the new CA",
+                "has a certificate from the new CA",
                 (member, files) => Issue(member.Id, reports[member.Id].Certificate!.Names!, files),
                 shown => shown.Authority == newFingerprint,
                 isPair: true

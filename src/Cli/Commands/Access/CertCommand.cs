@@ -16,8 +16,8 @@ internal static class CertCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new(
             "cert",
-            "Makes certificates, by which nodes know each other and clients know nodes.\n\n"
-                + "If you have a CA already, use its certificates: one for each node, which names the node's id."
+            "Creates the TLS certificates that identify nodes to each other and to clients.\n\n"
+                + "If you already have a CA, use it to issue one certificate for each node, with the node's id in it."
         )
         {
             Authority(terminal, globals),
@@ -31,10 +31,7 @@ internal static class CertCommand
         var folder = Folder();
         var days = Days(MaxDays);
         var ifMissing = IfMissing();
-        var command = new Command(
-            "ca",
-            "Makes a CA: ca.crt, which nodes and clients get, and ca.key, which stays with you."
-        )
+        var command = new Command("ca", "Creates a CA. Give ca.crt to nodes and clients, and keep ca.key private.")
         {
             folder,
             days,
@@ -74,7 +71,10 @@ internal static class CertCommand
         var folder = Folder();
         var days = Days(UsualDays);
         var ifMissing = IfMissing();
-        var command = new Command("node", "Makes a node's certificate and its key, signed by the CA of the folder.")
+        var command = new Command(
+            "node",
+            "Creates a node's certificate and its key, signed by the CA in the certificate directory."
+        )
         {
             node,
             addresses,
@@ -113,8 +113,8 @@ internal static class CertCommand
         var ifMissing = IfMissing();
         var command = new Command(
             "client",
-            "Makes a client's certificate and its key, signed by the CA of the folder. "
-                + "Nodes with --tls-client-ca accept it as the token of that name."
+            "Creates a client's certificate and its key, signed by the CA in the certificate directory. Nodes "
+                + "with --tls-client-ca accept it as the token of that name."
         )
         {
             name,
@@ -157,7 +157,7 @@ internal static class CertCommand
     private static Option<string> Folder() =>
         new("--folder")
         {
-            Description = "The folder of the files.",
+            Description = "The directory for the certificate and key files.",
             HelpName = "folder",
             DefaultValueFactory = _ => "./certs",
             Validators = { OutputPath.Check },
@@ -169,7 +169,7 @@ internal static class CertCommand
         {
             Description = string.Create(
                 CultureInfo.InvariantCulture,
-                $"The time until it expires: 1 to {MaxDays} days."
+                $"How long the certificate is valid: 1 to {MaxDays} days."
             ),
             HelpName = "count",
             DefaultValueFactory = _ => defaultDays,
@@ -184,7 +184,7 @@ internal static class CertCommand
                 )
             )
             {
-                result.AddError($"--days is 1 to {MaxDays}.");
+                result.AddError($"--days must be 1 to {MaxDays}.");
             }
         });
         return days;

@@ -152,7 +152,7 @@ internal static class CertificateFiles
         )
         {
             throw new ArgumentException(
-                $"'{name}' is not a valid token name: 1 to 64 letters, digits, '-', '_', '.', ':' or '@'."
+                $"'{name}' is not a valid token name: use 1 to 64 letters, digits, '-', '_', '.', ':' or '@'."
             );
         }
 
@@ -219,7 +219,9 @@ internal static class CertificateFiles
         var key = Path.Combine(folder, $"{Authority}.key");
         if (!File.Exists(certificate) || !File.Exists(key))
         {
-            throw new FileNotFoundException($"{folder} has no CA: 'raftctl cert ca' makes ca.crt and ca.key there.");
+            throw new FileNotFoundException(
+                $"{folder} has no CA: run 'raftctl cert ca' to create ca.crt and ca.key there."
+            );
         }
 
         try
@@ -228,14 +230,17 @@ internal static class CertificateFiles
         }
         catch (Exception damaged) when (damaged is CryptographicException or ArgumentException)
         {
-            throw new IOException($"{certificate} and {key} are no CA: {damaged.Message}", damaged);
+            throw new IOException(
+                $"{certificate} and {key} are not a valid CA certificate and key: {damaged.Message}",
+                damaged
+            );
         }
     }
 
     private static string CheckedDnsName(string text) =>
         Uri.CheckHostName(text.StartsWith("*.", StringComparison.Ordinal) ? text[2..] : text) == UriHostNameType.Dns
             ? text
-            : throw new ArgumentException($"'{text}' is neither a name nor an IP address.");
+            : throw new ArgumentException($"'{text}' is neither a host name nor an IP address.");
 
     private static string[] Write(string folder, string name, string certificate, ECDsa key)
     {
@@ -245,7 +250,7 @@ internal static class CertificateFiles
         string[] files = [certificateFile, keyFile];
         if (Array.Find(files, File.Exists) is { } existing)
         {
-            throw new IOException($"{existing} is there already: move it away first.");
+            throw new IOException($"{existing} already exists: move it away first.");
         }
 
         // Write the key first, because a certificate without its key is useless.

@@ -20,7 +20,7 @@ internal static class IssuerCommand
         );
         var requireKeys = new Option<bool>("--require-keys")
         {
-            Description = "Exits with 4 if the issuer has no usable key. It is stored all the same.",
+            Description = "Exits with 4 if the issuer has no usable key. The issuer is still saved.",
         };
         var create = WithName(
             "create",
@@ -49,7 +49,7 @@ internal static class IssuerCommand
         {
             create,
             list,
-            WithName("show", "Prints an issuer as JSON, which 'create' takes again.", ShowAsync),
+            WithName("show", "Prints an issuer as JSON, in the format that 'create' accepts.", ShowAsync),
             WithName("refresh", "Fetches an issuer's keys now, and prints their ids.", RefreshAsync),
             WithName("delete", "Deletes an issuer. From then on nodes reject its JWTs.", DeleteAsync),
         };
@@ -134,8 +134,9 @@ internal static class IssuerCommand
             )
             {
                 await context.Terminal.Error.WriteLineAsync(
-                    $"warning: the issuer '{other.Name}' also has a placeholder behind {RowText.Printable(shared)}, "
-                        + "so users of both with equal claims share rows"
+                    $"warning: the issuer '{other.Name}' also has a placeholder after the prefix "
+                        + $"{RowText.Printable(shared)}, so users of the two issuers with equal claims can access the "
+                        + "same rows"
                 );
             }
         }

@@ -25,8 +25,8 @@ internal static class LimitOptions
         new("--limit")
         {
             Description =
-                "A limit on each node: requests, writeBytes or readBytes a second, or open at a time, "
-                + "as requests=200, readBytes=4MiB or open=none. May be repeated.",
+                "A per-node limit: requests, writeBytes or readBytes per second, or open (concurrent "
+                + "requests). Examples: requests=200, readBytes=4MiB, open=none. May be repeated.",
             HelpName = "name=value",
             Arity = ArgumentArity.OneOrMore,
             CustomParser = ParseLimits,
@@ -35,7 +35,9 @@ internal static class LimitOptions
     internal static Option<string[]?> Without() =>
         new("--without")
         {
-            Description = "Takes monitor, leases or subscriptions away from the token, as monitor,leases; or none.",
+            Description =
+                "The capabilities that the token is denied, comma separated: monitor, leases or subscriptions. "
+                + "'none' denies nothing.",
             HelpName = "list",
             Arity = ArgumentArity.OneOrMore,
             CustomParser = ParseWithout,

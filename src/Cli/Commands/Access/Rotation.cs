@@ -33,13 +33,14 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         var exec = new Option<string>("--exec")
         {
             Description =
-                "How a node gets files: a command for the shell, with {node}, {host}, and {files} for their folder.",
+                "The shell command that copies the new files to a node. It may use {node}, {host} and "
+                + "{files} (the directory with the files).",
             HelpName = "command",
             Required = true,
         };
         var within = new Option<TimeSpan>("--within")
         {
-            Description = "How long the nodes may take until they use new files.",
+            Description = "How long to wait for the nodes to load the new files.",
             HelpName = "time",
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromMinutes(3),
@@ -169,8 +170,8 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
                     {
                         return Stopped(
                             ExitCodes.Unavailable,
-                            $"{member.Id} does not show within {Durations.Short(within)} that it {goal}: "
-                                + "check that --exec replaces the files that it reads, and see its log",
+                            $"{member.Id} did not report within {Durations.Short(within)} that it {goal}: check "
+                                + "that --exec replaces the files that it reads, and see its log",
                             member,
                             isPair
                         );
@@ -212,7 +213,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
             isPair
                 ? $"If {member.Id} has only one of node.crt and node.key, it can't start again: 'raftctl doctor' "
                     + "shows that. Repeat the command before you restart it."
-                : "The cluster works as before. Repeat the command to go on.",
+                : "The cluster works as before. Repeat the command to resume.",
             Outcome.Unknown
         );
 

@@ -35,7 +35,7 @@ internal static class SubjectLimits
             return context.Fail(
                 ExitCodes.NotFound,
                 "not-found",
-                $"there is no token '{name}': a user takes only --limit"
+                $"there is no token '{name}': for a signed-in user, only --limit can be changed"
             );
         }
 

@@ -11,7 +11,7 @@ namespace RaftCluster.Cli;
 internal static class TokenCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
-        new("token", "Makes, shows, limits and revokes the tokens of clients.")
+        new("token", "Creates, shows, limits and revokes the tokens of clients.")
         {
             Make(terminal, globals),
             List(terminal, globals),
@@ -42,13 +42,13 @@ internal static class TokenCommand
         };
         var ttl = new Option<TimeSpan?>("--ttl")
         {
-            Description = "The token expires after this time, as 8h. Default: never.",
+            Description = "The token expires after this time, such as 8h. Default: never.",
             HelpName = "time",
             CustomParser = result => Durations.ParseAge(result),
         };
         var expires = new Option<DateTimeOffset?>("--expires")
         {
-            Description = "The token expires at this date and time, as 2030-01-31T18:00:00Z.",
+            Description = "The token expires at this date and time, such as 2030-01-31T18:00:00Z.",
             HelpName = "date",
             CustomParser = ParseEnd,
         };
@@ -60,7 +60,7 @@ internal static class TokenCommand
         };
         var command = new Command(
             "create",
-            "Makes a token and prints it, this once. An existing token of that name stops working."
+            "Creates a token and prints it only this once. An existing token of that name stops working."
         )
         {
             name,
@@ -76,14 +76,14 @@ internal static class TokenCommand
         {
             if (result.GetResult(ttl) is not null && result.GetResult(expires) is not null)
             {
-                result.AddError("--ttl and --expires both say when the token ends: state one of them.");
+                result.AddError("--ttl and --expires can't be used together: specify one of them.");
             }
 
             // Catch a comma-separated list, which would otherwise be taken as one table or prefix.
             if (result.Given(on)?.FirstOrDefault(LooksLikeList) is { } list)
             {
                 var repeated = list.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(rows => $"--on '{rows}'");
-                result.AddError($"--on takes one limit at a time: write {string.Join(' ', repeated)}.");
+                result.AddError($"--on takes one table or prefix at a time: write {string.Join(' ', repeated)}.");
             }
         });
         command.SetAction(
@@ -123,7 +123,8 @@ internal static class TokenCommand
                     if (isLive && !context.Json)
                     {
                         await terminal.Error.WriteLineAsync(
-                            $"raftctl: warning: the former token '{tokenName}' no longer works. --if-missing keeps one."
+                            $"raftctl: warning: the former token '{tokenName}' no longer works. Use "
+                                + "--if-missing to keep an existing token."
                         );
                     }
 
@@ -180,7 +181,7 @@ internal static class TokenCommand
     {
         var command = new Command(
             "list",
-            "Lists the tokens: a line each with name, role, and the rows that it is limited to; NDJSON with --json."
+            "Lists the tokens: one per line, with name, role, and the rows that it is limited to; NDJSON with --json."
         );
         command.SetAction(
             CommandContext.ClientAction(
@@ -238,7 +239,7 @@ internal static class TokenCommand
         var without = LimitOptions.Without();
         var command = new Command(
             "set",
-            "Changes a token's limits, or what is taken away from it. Its secret stays.\n\n"
+            "Changes a token's limits or denied capabilities. Its secret does not change.\n\n"
                 + "The name ISSUER:SUBJECT changes the limits of that signed-in user."
         )
         {
@@ -250,7 +251,7 @@ internal static class TokenCommand
         {
             if (result.GetResult(limit) is null && result.GetResult(without) is null)
             {
-                result.AddError("Nothing would change: state --limit or --without.");
+                result.AddError("Nothing would change: specify --limit or --without.");
             }
         });
         command.SetAction(

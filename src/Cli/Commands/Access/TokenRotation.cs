@@ -26,12 +26,14 @@ internal sealed class TokenRotation(Rotation rotation, string file)
         Rotation.CreateCommand(
             terminal,
             globals,
-            "Replaces the administrators' token in --token-file and on all nodes, while the cluster serves.\n\n"
-                + "--exec must make {files}/admin-token the node's --admin-token-file. That is a copy of --token-file.",
+            "Replaces the administrators' token in --token-file and on all nodes, while the cluster stays "
+                + "online.\n\n"
+                + "--exec must install {files}/admin-token as the node's --admin-token-file. That is a copy of "
+                + "--token-file.",
             async rotation =>
                 rotation.Options.TokenFile is { } file
                     ? await new TokenRotation(rotation, file).RunAsync()
-                    : Rotation.Refusal("name the administrators' file with --token-file or RAFT_TOKEN_FILE")
+                    : Rotation.Refusal("specify the admin token file with --token-file or RAFT_TOKEN_FILE")
         );
 
     private static string NewToken() => RandomNumberGenerator.GetHexString(64, lowercase: true);
@@ -139,8 +141,8 @@ internal sealed class TokenRotation(Rotation rotation, string file)
             if (unknownTokens > 0)
             {
                 return Rotation.Refusal(
-                    $"{member.Id} has tokens that {file} lacks, and would lose them ({unknownTokens}): "
-                        + "add the other lines of its --admin-token-file to yours"
+                    $"{member.Id} has tokens that {file} lacks, and the rotation would remove them "
+                        + $"({unknownTokens}): add the other lines of its --admin-token-file to yours"
                 );
             }
         }

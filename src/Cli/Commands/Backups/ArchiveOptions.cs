@@ -12,11 +12,11 @@ internal sealed class ArchiveOptions
         Text(
             "--s3-credentials",
             "file",
-            "A bucket's credentials in AWS's format, or 'ambient' for this machine's role."
+            "A file with the bucket's credentials in AWS's format, or 'ambient' for this machine's role."
         ),
-        Text("--s3-endpoint", "url", "The bucket's server. Default: Amazon's."),
+        Text("--s3-endpoint", "url", "The URL of the S3 endpoint. Default: Amazon S3."),
         Text("--s3-region", "name", "The bucket's region. Default: us-east-1."),
-        Text("--s3-addressing", "style", "Where requests name the bucket: path or host. Default: path."),
+        Text("--s3-addressing", "style", "The S3 addressing style: path or host. Default: path."),
     ];
 
     private readonly Option<bool> _insecure = new("--insecure")
@@ -42,7 +42,11 @@ internal sealed class ArchiveOptions
                 [
                     Text("--to-revision", "revision", "Stops at this revision."),
                     Text("--to-time", "time", "Stops at the last revision up to this time: 2027-01-31T17:59:00Z."),
-                    Text("--history", "name", "Chooses one of several histories, which 'backup list' shows."),
+                    Text(
+                        "--history",
+                        "name",
+                        "Selects one incarnation of the cluster if the archive has several. 'backup list' shows them."
+                    ),
                 ]
             );
         }

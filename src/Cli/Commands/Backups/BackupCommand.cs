@@ -16,8 +16,8 @@ internal static class BackupCommand
         new(
             "backup",
             "Takes backups of a running cluster, checks them, and restores them as a new cluster.\n\n"
-                + "'list', 'verify' and 'restore' need no cluster; exit codes of their own: 0 done or sound, 2 usage,\n"
-                + "3 the folder can't be used, 5 the disk or the bucket fails, 6 it is full, 7 damaged."
+                + "'list', 'verify' and 'restore' need no cluster; their exit codes are: 0 done or valid, 2 usage,\n"
+                + "3 the directory can't be used, 5 the disk or the bucket fails, 6 it is full, 7 corrupt."
         )
         {
             BackupSave.Create(terminal, globals),
@@ -31,7 +31,7 @@ internal static class BackupCommand
     {
         var location = new Argument<string>("archive")
         {
-            Description = "A folder of scheduled backups, or s3://BUCKET/PREFIX.",
+            Description = "A directory of scheduled backups, or s3://BUCKET/PREFIX.",
         };
         var command = new Command("list", "Shows the revisions and times that scheduled backups can restore.")
         {
@@ -71,8 +71,8 @@ internal static class BackupCommand
         var scratch = new Option<string?>("--scratch")
         {
             Description =
-                "The folder for the restored rows, which need as much space as the backup. Default: "
-                + "the system's temporary folder.",
+                "The directory for the restored rows, which need as much space as the backup. Default: the "
+                + "system's temporary directory.",
             HelpName = "folder",
         };
         var command = new Command(
@@ -117,7 +117,7 @@ internal static class BackupCommand
         var files = Files();
         var data = new Option<string>("--data")
         {
-            Description = "The data folder to make; it must be empty or not there.",
+            Description = "The data directory to create. It must be empty or not exist.",
             HelpName = "folder",
             Required = true,
         };
@@ -145,7 +145,8 @@ internal static class BackupCommand
         var later = new Option<bool>("--rows-later")
         {
             Description =
-                "Leaves the rows of placed tables out, when one node can't hold them. 'backup load' loads them later.",
+                "Skips the rows of sharded tables, for when they do not fit on one node. Load them later with "
+                + "'backup load'.",
         };
         var deadlines = new Option<bool>("--keep-deadlines")
         {
@@ -155,9 +156,10 @@ internal static class BackupCommand
         var replaces = ReplaceSiteOption();
         var command = new Command(
             "restore",
-            "Makes the data folder of the first node of a new cluster; other nodes join it.\n\n"
-                + "The new cluster has an id of its own and the next epoch: "
-                + "session tokens and feed cursors of the old one are rejected."
+            "Restores a backup as the data directory of the first node of a new cluster; other nodes join it.\n"
+                + "\n"
+                + "The new cluster has an id of its own and the next epoch: session tokens and feed cursors of the "
+                + "old one are rejected."
         )
         {
             files,
@@ -216,8 +218,8 @@ internal static class BackupCommand
         new("--replace-site")
         {
             Description =
-                "The new cluster replaces its site, and connects to the other sites when it starts. "
-                + "Default: it waits for 'raftctl site name', because it may be a copy for a test.",
+                "The new cluster replaces the site that was backed up, and connects to the other sites when it "
+                + "starts. Default: it waits for 'raftctl site name', because it may be a copy for a test.",
         };
 
     /// <summary>
@@ -249,7 +251,8 @@ internal static class BackupCommand
         new("files")
         {
             Description =
-                "A folder of scheduled backups, s3://BUCKET/PREFIX, or a full backup and its increments in order.",
+                "A directory of scheduled backups, s3://BUCKET/PREFIX, or a full backup and its incremental "
+                + "backups in order.",
             Arity = ArgumentArity.OneOrMore,
         };
 

@@ -20,10 +20,13 @@ internal static class BackupLoad
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var file = new Argument<string>("file") { Description = "The file or object that the restore has named." };
+        var file = new Argument<string>("file")
+        {
+            Description = "The backup file or S3 object that 'backup restore --rows-later' printed.",
+        };
         var command = new Command(
             "load",
-            "Brings the rows of placed tables into a cluster that was restored with --rows-later. It can be repeated."
+            "Loads the rows of sharded tables into a cluster that was restored with --rows-later. It can be repeated."
         )
         {
             file,

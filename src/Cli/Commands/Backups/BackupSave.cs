@@ -19,13 +19,13 @@ internal sealed class BackupSave
 
     private readonly Argument<string> _file = new("file")
     {
-        Description = "The file to make; '-' for standard output.",
+        Description = "The file to write; '-' for standard output.",
         Validators = { OutputPath.Check },
     };
 
     private readonly Option<string?> _node = new("--node")
     {
-        Description = "The node that makes it. Default: a follower; the leader when there is no other.",
+        Description = "The node that takes the backup. Default: a follower; the leader when there is no other.",
         HelpName = "id",
     };
 
@@ -72,8 +72,8 @@ internal sealed class BackupSave
             return context.Fail(
                 ExitCodes.Local,
                 "exists",
-                $"{file} is there already",
-                "Nothing is overwritten without --force; name another file."
+                $"{file} already exists",
+                "Specify another file, or add --force to overwrite it."
             );
         }
 
@@ -111,12 +111,17 @@ internal sealed class BackupSave
     /// <summary>Reports that no node can be asked. <paramref name="named"/> is the value of <c>--node</c>.</summary>
     private static int FailWithoutNode(CommandContext context, string? named) =>
         named is null
-            ? context.Fail(ExitCodes.Unavailable, "unreachable", "no member responds", "'raftctl status' shows them.")
+            ? context.Fail(
+                ExitCodes.Unavailable,
+                "unreachable",
+                "no member responds",
+                "'raftctl status' shows the members."
+            )
             : context.Fail(
                 ExitCodes.NotFound,
                 "no-such-member",
-                $"{named} is no member of this cluster",
-                "'raftctl member list' shows them."
+                $"{named} is not a member of this cluster",
+                "'raftctl member list' shows the members."
             );
 
     /// <summary>The failure for an error that needs advice specific to backups; null for any other one.</summary>
@@ -133,13 +138,14 @@ internal sealed class BackupSave
                 ExitCodes.Unavailable,
                 "unreachable",
                 failed.Message,
-                "A node that is slow to start needs a longer --timeout; 'raftctl status' shows how the nodes are."
+                "A node that is slow to start needs a longer --timeout; 'raftctl status' shows the state of "
+                    + "the nodes."
             ),
             ReaderLeftException => new Failure(
                 ExitCodes.Local,
                 "unread",
                 "standard output was closed before the backup was complete",
-                "Discard what was written."
+                "Discard what was written: it is not a usable backup."
             ),
             InvalidDataException => new Failure(
                 ExitCodes.Unavailable,
@@ -189,7 +195,12 @@ internal sealed class BackupSave
         await context.Terminal.OutBytes.FlushAsync(context.Cancellation);
         if (Mismatch(saved.Info, baseBackup) is { } mismatch)
         {
-            return context.Fail(ExitCodes.Rejected, "other-history", mismatch, "Discard what was written.");
+            return context.Fail(
+                ExitCodes.Rejected,
+                "other-history",
+                mismatch,
+                "Discard what was written: it is not a usable backup."
+            );
         }
 
         await context.Terminal.Error.WriteLineAsync(
@@ -246,7 +257,7 @@ internal sealed class BackupSave
             }
 
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: {nodes[at].Id} made no backup, so {nodes[at + 1].Id} is asked: {reason}"
+                $"raftctl: the backup from {nodes[at].Id} failed, trying {nodes[at + 1].Id}: {reason}"
             );
         }
     }
@@ -275,8 +286,8 @@ internal sealed class BackupSave
         foreach (var view in silent)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: {view.Id} {(view.IsForeign ? "is of another cluster" : "does not respond")}, "
-                    + $"and is passed over"
+                $"raftctl: {view.Id} {(view.IsForeign ? "belongs to another cluster" : "does not respond")}, "
+                    + "and is skipped"
             );
         }
 
@@ -346,7 +357,9 @@ internal sealed class BackupSave
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            error = $"--since '{text}' is neither a revision nor a backup to extend: {unread.Message}";
+            error =
+                $"--since '{text}' is neither a revision nor a backup that an incremental backup can be based "
+                + $"on: {unread.Message}";
             return false;
         }
     }

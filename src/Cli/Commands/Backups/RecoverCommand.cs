@@ -12,34 +12,36 @@ internal static class RecoverCommand
     {
         var data = new Option<string>("--data")
         {
-            Description = "The data folders that are left, with commas between them; no node may run on them.",
+            Description = "The surviving data directories, comma separated. Their nodes must be stopped.",
             HelpName = "folders",
             Required = true,
         };
         var accept = new Option<bool>("--i-accept-data-loss")
         {
-            Description = "Recovers the cluster. Without it, raftctl shows what each folder holds and changes nothing.",
+            Description =
+                "Recovers the cluster. Without it, raftctl shows what each directory holds and changes nothing.",
         };
         var skip = new Option<string[]>("--skip-entry")
         {
             Description =
-                "Leaves out a log entry that no node can apply, and keeps all others. Commas separate several. "
-                + "INDEX:COUNT states how many revisions it had.",
+                "Skips a log entry that no node can apply, and keeps all others. Separate several indexes with "
+                + "commas. INDEX:COUNT states how many revisions it had.",
             HelpName = "index",
         };
         var raise = new RevisionOptions();
         var replaces = BackupCommand.ReplaceSiteOption();
         var command = new Command(
             "recover",
-            "For a majority of the nodes that is LOST FOR GOOD: "
-                + "makes a cluster of one member from the folder that holds the most.\n\n"
-                + "ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. "
-                + "It starts a new epoch of the history:\n"
-                + "session tokens and feed cursors of the old one are rejected. "
-                + "As long as the lost nodes can come back, start them instead.\n\n"
-                + "It also gets past an entry that ends every node, and damage on all of them: name all folders.\n\n"
-                + "Additional exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, "
-                + "5 the disk fails, 6 it is full."
+            "Recovers from the PERMANENT LOSS of a majority: creates a one-member cluster from the most "
+                + "up-to-date data directory.\n\n"
+                + "ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. It starts a "
+                + "new epoch of the history:\n"
+                + "session tokens and feed cursors of the old one are rejected. As long as the lost nodes can come "
+                + "back, start them instead.\n\n"
+                + "It also recovers from a log entry that crashes every node, and from corruption on all nodes: "
+                + "specify all data directories.\n\n"
+                + "Additional exit codes: 0 shown or done, 2 usage, 3 the directories can't be used, 5 the disk "
+                + "fails, 6 it is full."
         )
         {
             data,

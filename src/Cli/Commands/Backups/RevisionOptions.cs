@@ -12,9 +12,8 @@ internal sealed class RevisionOptions
         new("--raise-revision")
         {
             Description =
-                "Continues above all revisions of the old cluster, and drops the history. Default: "
-                + "when etcd's clients have "
-                + "used the cluster.",
+                "Bumps the revision above all revisions of the old cluster, and drops the history. Default: "
+                + "when etcd's clients have used the cluster.",
         };
 
     internal Option<bool> Keep { get; } =
@@ -28,8 +27,8 @@ internal sealed class RevisionOptions
         new("--skip-revisions")
         {
             Description =
-                "Continues above all revisions of the old cluster, so that no lost ETag matches, "
-                + "and keeps the history.",
+                "Bumps the revision above all revisions of the old cluster, so that no lost ETag matches, and "
+                + "keeps the history.",
         };
 
     internal IEnumerable<string> ToArguments(ParseResult parsed) =>

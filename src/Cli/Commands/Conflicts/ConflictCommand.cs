@@ -14,8 +14,7 @@ internal static class ConflictCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new(
             "conflict",
-            "Shows and resolves conflicts: rows of a shared table, or of one without a leader, "
-                + "whose writers did not know of each other.\n\n"
+            "Shows and resolves conflicts: concurrent writes to one row of a shared or leaderless table.\n\n"
                 + "  raftctl conflict list orders\n"
                 + "  raftctl conflict resolve orders/42 --take us"
         )
@@ -96,7 +95,8 @@ internal static class ConflictCommand
         var row = Row();
         var command = new Command(
             "show",
-            "Shows the versions of a row: a line each with id, state, time and value. Those that lost are shown, too."
+            "Shows the versions of a row: one per line, with id, state, time and value. Versions that lost a "
+                + "conflict are shown, too."
         )
         {
             row,
@@ -139,9 +139,9 @@ internal static class ConflictCommand
         var remove = new Option<bool>("--delete") { Description = "Removes the row." };
         var command = new Command(
             "resolve",
-            "Replaces the concurrent versions of a row with one version. "
-                + "A version that arrives meanwhile becomes a new conflict.\n"
-                + "Also brings back a version that lost."
+            "Replaces the concurrent versions of a row with one version. A version that arrives meanwhile "
+                + "becomes a new conflict.\n"
+                + "It can also restore a version that lost a conflict."
         )
         {
             row,
@@ -184,7 +184,7 @@ internal static class ConflictCommand
                             return context.Fail(
                                 ExitCodes.NotFound,
                                 "no-version",
-                                $"'{id}' is the beginning of no version's id, or of several",
+                                $"'{id}' must be a prefix of exactly one version id",
                                 $"The versions are "
                                     + $"{string.Join(", ", found.Versions.Select(static version => version.Id))}."
                             );
@@ -294,7 +294,7 @@ internal static class ConflictCommand
                 && (at < 1 || at == word.Value.Length - 1)
             )
             {
-                result.AddError($"A row is named {Form}, as orders/42, not '{word.Value}'.");
+                result.AddError($"A row must be specified as {Form}, such as orders/42, not '{word.Value}'.");
             }
         });
         return row;

@@ -116,7 +116,7 @@ internal static class ConflictWatch
             return context.Fail(
                 ExitCodes.LockLost,
                 "lock-lost",
-                $"the lock '{held.Name}' was lost: another process may decide now"
+                $"the lock '{held.Name}' was lost: another process may be resolving the conflicts now"
             );
         }
     }

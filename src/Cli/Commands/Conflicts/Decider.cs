@@ -45,7 +45,7 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         }
         catch (JsonException malformed)
         {
-            await FailAsync(row, $"the command printed no JSON: {JsonErrorText.Of(malformed)}");
+            await FailAsync(row, $"the command printed invalid JSON: {JsonErrorText.Of(malformed)}");
             return;
         }
 
@@ -113,7 +113,7 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
     {
         HasFailed = true;
         return context.Terminal.Error.WriteLineAsync(
-            $"raftctl: {table}/{RowText.Escaped(row.Key)} stays as it is: {RowText.Printable(why)}"
+            $"raftctl: {table}/{RowText.Escaped(row.Key)} was not resolved: {RowText.Printable(why)}"
         );
     }
 

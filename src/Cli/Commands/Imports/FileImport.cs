@@ -30,13 +30,13 @@ internal sealed class FileImport(
     {
         if (!plan.HasColumns)
         {
-            throw new ArgumentException("CSV has columns: --table says which table it goes to.");
+            throw new ArgumentException("A CSV import requires a target table: specify --table.");
         }
 
         var existing = await client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation);
         if (existing is null && !options.Creates)
         {
-            var hint = "--create makes it, with columns that fit the file.";
+            var hint = "Add --create to create the table, with columns inferred from the file.";
             return context.Fail(ExitCodes.NotFound, "table-absent", $"there is no table '{plan.Table}'", hint);
         }
 
@@ -105,7 +105,7 @@ internal sealed class FileImport(
             if (!plan.SkipsRejected && plan.Validate(row) is { } error)
             {
                 throw new InvalidDataException(
-                    $"{ImportRun.DescribeRow(row)} can't be written, and so nothing was: {error}"
+                    $"{ImportRun.DescribeRow(row)} can't be written, so nothing was imported: {error}"
                 );
             }
         }

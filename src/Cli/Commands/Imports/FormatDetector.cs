@@ -73,8 +73,8 @@ internal sealed class FormatDetector(ImportFormat? specified)
         if (_hasEtcd && !_hasEtcdValue)
         {
             throw new InvalidDataException(
-                "no row of the file has a value, as etcd prints them with --keys-only: "
-                    + "nothing was written; if all values are empty, --format etcd says so"
+                "no row of the file has a value, as in the output of etcdctl with --keys-only: nothing was "
+                    + "written; if all values really are empty, specify --format etcd"
             );
         }
 
@@ -89,8 +89,8 @@ internal sealed class FormatDetector(ImportFormat? specified)
         if (!looksLikeConsul)
         {
             throw new InvalidDataException(
-                "the rows have a key and a value alone, and every value can be text or base64: "
-                    + "--format says which, as raftctl (text), consul (values are base64) or etcd (keys too)"
+                "can't detect the file's format, because every value could be text or base64: specify --format "
+                    + "raftctl (text), consul (base64 values) or etcd (base64 keys and values)"
             );
         }
 

@@ -15,7 +15,7 @@ internal static class ImportCommand
         var etcd = new EtcdOptions();
         var table = new Option<string?>("--table")
         {
-            Description = "The table to write to; it must exist, unless --create makes it. Default: kv.",
+            Description = "The table to write to; it must exist, unless --create creates it. Default: kv.",
             HelpName = "name",
         };
         var prefix = new Option<string?>("--prefix")
@@ -25,7 +25,7 @@ internal static class ImportCommand
         };
         var to = new Option<string?>("--to")
         {
-            Description = "Replaces the prefix of the keys; with --prefix.",
+            Description = "Replaces the --prefix of each key with this prefix.",
             HelpName = "prefix",
         };
         var format = new Option<ImportFormat?>("--format")
@@ -37,30 +37,31 @@ internal static class ImportCommand
         };
         var batch = new Option<bool>("--batch")
         {
-            Description = "Writes up to 1,000 rows in one revision, which is much faster. CSV is always written so.",
+            Description =
+                "Writes up to 1,000 rows in one revision, which is much faster. CSV is always written this way.",
         };
         var keep = new Option<bool>("--keep-existing") { Description = "Does not overwrite existing rows." };
         var leased = new Option<bool>("--with-leased")
         {
-            Description = "Writes all rows that had a lease, without one: from now on they stay.",
+            Description = "Imports all rows that had a lease as permanent rows, without a lease.",
         };
         var skip = new Option<bool>("--skip-refused")
         {
-            Description = "Names each row that can't be written, and continues without it; ends with exit code 6 then.",
+            Description =
+                "Reports and skips each row that can't be written. The exit code is 6 if any row was skipped.",
         };
         var command = new Command(
             "import",
-            "Writes the rows of a file: CSV with a header, or as 'raftctl list --json' prints them, "
-                + "'etcdctl get --prefix -w json', or 'consul kv export', also when\n"
-                + "jq has taken a part of them.\n\n"
-                + "A row that expires gets the time that it had left (ttlMs). "
-                + "A row with a lease is left out if the file "
-                + "does not include that time.\n"
+            "Imports rows from a file: CSV with a header, or the output of 'raftctl list --json', 'etcdctl get "
+                + "--prefix -w json', or 'consul kv export'.\n"
+                + "That output may be filtered with jq.\n\n"
+                + "A row that expires gets the time that it had left (ttlMs). A row with a lease is left out if the "
+                + "file does not include that time.\n"
                 + "A file is read to its end before anything is written, so that a\n"
-                + "mistake in it changes nothing. Many rows are written at once. "
-                + "Of two rows with one key the later one counts. If it is interrupted, run it again.\n\n"
-                + "With --from-etcd it copies a running etcd instead, with its leases, "
-                + "and follows its changes. It takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
+                + "mistake in it changes nothing. Many rows are written at once. If two rows have the same key, the "
+                + "later one wins. If the import is interrupted, run it again.\n\n"
+                + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It "
+                + "takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
                 + "ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD as etcdctl does."
         )
         {
@@ -82,12 +83,12 @@ internal static class ImportCommand
         {
             if (result.GetResult(to) is not null && result.GetResult(prefix) is null)
             {
-                result.AddError("--to requires --prefix, which it replaces.");
+                result.AddError("--to requires --prefix, the key prefix to replace.");
             }
 
             if (result.Given(format) is not (null or ImportFormat.Csv) && csvOptions.FirstIn(result) is { } forCsv)
             {
-                result.AddError($"{forCsv.Name} is for CSV, and --format names another.");
+                result.AddError($"{forCsv.Name} applies only to CSV, but --format specifies another format.");
             }
 
             // The listed options apply only to files, so they are errors with --from-etcd.

@@ -51,8 +51,9 @@ internal sealed record ImportPlan(
         row switch
         {
             { Error: { } error } => error,
-            { IsObject: true } when !HasColumns => "it has columns: --table says which table it goes to",
-            { IsObject: false } when HasColumns => $"it has no columns, and so can't go to the table {Table}",
+            { IsObject: true } when !HasColumns => "it has columns: specify the target table with --table",
+            { IsObject: false } when HasColumns =>
+                $"it has no columns, and so can't be imported into the table {Table}",
             { Key.Length: 0 } => "its key is empty",
             _ => ValidateKey(KeyOf(row)),
         };

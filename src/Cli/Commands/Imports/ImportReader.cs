@@ -88,7 +88,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
             // The parser throws this for a string with invalid UTF-16.
             return new ImportedRow(record.Line, "", default)
             {
-                Error = "it has half a surrogate pair, which is no text",
+                Error = "it has an unpaired surrogate, which is not valid Unicode",
             };
         }
     }
@@ -123,7 +123,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
             && type.ValueKind is not (JsonValueKind.String or JsonValueKind.Null)
         )
         {
-            return imported with { Error = "its contentType is no text" };
+            return imported with { Error = "its contentType is not a string" };
         }
 
         imported = imported with { ContentType = type.ValueKind == JsonValueKind.String ? type.GetString() : null };
@@ -142,7 +142,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
                 }
                 : imported with
                 {
-                    Error = "its value64 is no base64",
+                    Error = "its value64 is not valid base64",
                 };
         }
 
@@ -164,7 +164,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
             {
                 Value = JsonMarshal.GetRawUtf8Value(value).ToArray(),
             },
-            JsonValueKind.Null => imported with { Error = "its value is null, which is no text: \"\" is an empty one" },
+            JsonValueKind.Null => imported with { Error = "its value is null: use \"\" for an empty value" },
             _ => imported with { Error = "its value is an array, and not text" },
         };
     }
@@ -179,7 +179,10 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
 
         if (Bytes(row, "key") is not { } name)
         {
-            return new ImportedRow(record.Line, "", default) { Error = "its key is no base64, as etcd's are" };
+            return new ImportedRow(record.Line, "", default)
+            {
+                Error = "its key is not valid base64, which the etcd format requires",
+            };
         }
 
         var key = KeyText.Of(name);
@@ -201,7 +204,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
 
         return imported with
         {
-            Error = "its value is no base64, as etcd's are",
+            Error = "its value is not valid base64, which the etcd format requires",
         };
     }
 
@@ -239,7 +242,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
 
         return imported with
         {
-            Error = "its value is no base64, as Consul's are",
+            Error = "its value is not valid base64, which the Consul format requires",
         };
     }
 
@@ -247,7 +250,8 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
         new(record.Line, "", default)
         {
             Error = record.Value.TryGetProperty("changes", out _)
-                ? "it is a change, as 'raftctl watch --json' prints them, and no row: 'raftctl list --json' prints rows"
+                ? "it is a change event from 'raftctl watch --json', not a row: export rows with 'raftctl list "
+                    + "--json'"
                 : "it has no key",
         };
 

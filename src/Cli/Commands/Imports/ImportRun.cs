@@ -71,7 +71,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         if (_writtenButNotReplicated > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"{Rows(_writtenButNotReplicated)} written, but had not come back from the home site in time. "
+                $"{Rows(_writtenButNotReplicated)} written, but not replicated back from the home site in time. "
                     + "'raftctl site list' shows how far it lags."
             );
         }
@@ -325,7 +325,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     private string DescribeStop(Exception failure)
     {
-        var kept = _alreadyExisting > 0 ? $", {Rows(_alreadyExisting)} there already" : "";
+        var kept = _alreadyExisting > 0 ? $", {Rows(_alreadyExisting)} already present" : "";
         var others = string.Create(
             CultureInfo.InvariantCulture,
             $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}."
@@ -333,7 +333,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
         return _fatal is not { } stop || failure is OperationCanceledException
             ? others
-            : $"{DescribeRow(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
+            : $"{DescribeRow(stop.Row)} {fate}, so the import stopped; {others} {NextStep(failure)}";
     }
 
     private static string NextStep(Exception failure) =>
@@ -345,10 +345,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                     + "run it again.",
             RaftClusterException { Code: "disk-full" } => "Free some disk space first. Then run it again.",
             RaftClusterException { Code: "table-absent" } =>
-                "Make the table first, with 'raftctl table create'. Then run it again.",
-            RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
+                "Create the table first, with 'raftctl table create'. Then run it again.",
+            RaftClusterException { Code: "unauthenticated" } => "Run it again with a valid token.",
             _ when failure is InvalidDataException || IsRowError(failure) =>
-                "--skip-refused names such rows, and continues without them.",
+                "Add --skip-refused to report such rows and continue without them.",
             _ => "Run it again to write all rows.",
         };
 
@@ -370,7 +370,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         if (_repeated > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
-                "warning: the file repeats keys. --key takes several columns, and --unique-keys rejects such a file."
+                "warning: the file repeats keys. List several columns in --key for a composite key, or add "
+                    + "--unique-keys to reject such a file."
             );
         }
 
@@ -400,7 +401,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         if (reader.HasMore)
         {
             await context.Terminal.Error.WriteLineAsync(
-                "The file says that there were more rows than it has: it was made with a limit."
+                "The file is an incomplete export: it was made with a limit, and the source had more rows."
             );
         }
 
@@ -409,7 +410,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             await context.Terminal.Error.WriteLineAsync(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{_withConsulFlags} rows had flags of Consul's; rows here have none, so these are gone."
+                    $"{_withConsulFlags} rows had Consul flags, which are not supported and were dropped."
                 )
             );
         }

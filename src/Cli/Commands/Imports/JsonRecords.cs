@@ -310,9 +310,9 @@ internal sealed class JsonRecords(Stream file)
     private static string Named(JsonTokenType type) =>
         type switch
         {
-            JsonTokenType.String => "a text",
+            JsonTokenType.String => "a string",
             JsonTokenType.Number => "a number",
             JsonTokenType.Null => "null",
-            _ => "a truth value",
+            _ => "a boolean",
         };
 }

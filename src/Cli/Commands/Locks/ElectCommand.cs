@@ -80,7 +80,11 @@ internal static class ElectCommand
                     // With --json, the lack of a leader is printed as a normal result, with the same exit code.
                     if (leader is null && !context.Json)
                     {
-                        return context.Fail(ExitCodes.NotFound, "no-leader", $"nobody leads '{election}'");
+                        return context.Fail(
+                            ExitCodes.NotFound,
+                            "no-leader",
+                            $"the election '{election}' has no leader"
+                        );
                     }
 
                     await ShowAsync(context, election, leader);

@@ -164,8 +164,8 @@ internal static class HeldRun
         catch (RaftClusterException failed)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: the {hold.What} '{hold.Fence.Lock}' could not be released and ends with its "
-                    + $"time to live: {failed.Message}"
+                $"raftctl: the {hold.What} '{hold.Fence.Lock}' could not be released and will expire after its "
+                    + $"TTL: {failed.Message}"
             );
             return !hold.Lost.IsCancellationRequested;
         }

@@ -14,7 +14,7 @@ internal sealed class HoldOptionsOf
 
     private readonly Option<TimeSpan> _ttl = new("--ttl")
     {
-        Description = "How long the lock outlives this process, or its connection to the cluster.",
+        Description = "How long the lock stays held after this process dies or loses its connection to the cluster.",
         HelpName = "time",
         CustomParser = Durations.Parse,
         DefaultValueFactory = _ => TimeSpan.FromSeconds(10),
@@ -30,13 +30,13 @@ internal sealed class HoldOptionsOf
     private readonly Option<string?> _owner = new("--owner")
     {
         Description =
-            "The holder's name. To the cluster, the same owner is the same holder. Default: a new, unique name.",
+            "The holder's name. Processes with the same name count as one holder. Default: a new, unique name.",
         HelpName = "name",
     };
 
     private readonly Option<TimeSpan> _grace = new("--grace")
     {
-        Description = "How long a command that is stopped may take to end after SIGTERM before SIGKILL.",
+        Description = "How long to wait between SIGTERM and SIGKILL when stopping the command.",
         HelpName = "time",
         CustomParser = Durations.Parse,
         DefaultValueFactory = _ => TimeSpan.FromSeconds(5),

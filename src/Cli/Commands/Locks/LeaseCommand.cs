@@ -25,7 +25,7 @@ internal static class LeaseCommand
     {
         var ttl = new Argument<TimeSpan>("ttl")
         {
-            Description = "How long the lease lasts after its last renewal, as 30s.",
+            Description = "How long the lease lasts after its last renewal, such as 30s.",
             CustomParser = Durations.Parse,
         };
         var owner = new Option<string?>("--owner")
@@ -71,7 +71,7 @@ internal static class LeaseCommand
     {
         var command = new Command(
             "list",
-            "Lists the leases: a line each with id, time left, time to live and owner; NDJSON with --json."
+            "Lists the leases: one per line, with id, time left, time to live and owner; NDJSON with --json."
         );
         command.SetAction(
             CommandContext.ClientAction(
@@ -124,7 +124,7 @@ internal static class LeaseCommand
     private static Command Get(Terminal terminal, GlobalOptions globals)
     {
         var id = Id();
-        var command = new Command("get", "Shows a lease: the time that is left, and its rows, a line each.") { id };
+        var command = new Command("get", "Shows a lease: the time that is left, and its rows, one per line.") { id };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -179,10 +179,10 @@ internal static class LeaseCommand
     private static Command KeepAlive(Terminal terminal, GlobalOptions globals)
     {
         var id = Id();
-        var once = new Option<bool>("--once") { Description = "Renews the lease once, and ends." };
+        var once = new Option<bool>("--once") { Description = "Renews the lease once, and exits." };
         var command = new Command(
             "keep-alive",
-            "Keeps a lease alive until interrupted; ends with exit code 1 when the lease is gone."
+            "Keeps a lease alive until interrupted; exits with code 1 when the lease is gone."
         )
         {
             id,
@@ -230,7 +230,7 @@ internal static class LeaseCommand
     private static Command Revoke(Terminal terminal, GlobalOptions globals)
     {
         var id = Id();
-        var command = new Command("revoke", "Ends a lease, with all its rows, in one transaction.") { id };
+        var command = new Command("revoke", "Revokes a lease and deletes all its rows, in one transaction.") { id };
         var write = new WriteOptionsOf(command, conditions: false);
         command.SetAction(
             CommandContext.ClientAction(
@@ -265,7 +265,7 @@ internal static class LeaseCommand
                 var text = result.Tokens[0].Value;
                 if (!long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) || id < 1)
                 {
-                    result.AddError($"'{text}' is not a lease id, which is a number from 1.");
+                    result.AddError($"'{text}' is not a lease id: it must be a positive integer.");
                 }
 
                 return id;

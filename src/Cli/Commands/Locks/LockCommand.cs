@@ -15,7 +15,8 @@ internal static class LockCommand
         var guard = new Option<string[]>("--guard")
         {
             Description =
-                "From now on, rows with this prefix can be written only with this lock's fence; may be repeated.",
+                "From now on, rows with this prefix can be written only with this lock's fencing token; may be "
+                + "repeated.",
             HelpName = "prefix",
             Arity = ArgumentArity.OneOrMore,
         };
@@ -27,19 +28,20 @@ internal static class LockCommand
         };
         var command = new RunningCommand(
             "lock",
-            "Runs a command while it holds a lock, releases the lock, and ends with the command's exit code.\n\n"
+            "Runs a command while it holds a lock, releases the lock, and exits with the command's exit code.\n"
+                + "\n"
                 + "  raftctl lock jobs/nightly --wait 1m -- ./nightly.sh\n\n"
-                + "The command gets RAFT_LOCK (the name), "
-                + "RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, and writes of raftctl\n"
-                + "in there carry the fence by themselves. raftctl passes signals on to it. "
-                + "If the lock is lost (the cluster could\n"
-                + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, "
-                + "then SIGKILL after --grace.\n"
-                + "Everything that the command started is stopped with it, also by SIGINT, "
-                + "SIGTERM and SIGQUIT, and when\n"
+                + "The command gets RAFT_LOCK (the name), RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, "
+                + "and its raftctl writes\n"
+                + "carry that fencing token automatically. raftctl passes signals on to it. If the lock is lost (the "
+                + "cluster could\n"
+                + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, then "
+                + "SIGKILL after --grace.\n"
+                + "Everything that the command started is stopped with it, also by SIGINT, SIGTERM and SIGQUIT, and "
+                + "when\n"
                 + "raftctl is killed. Only a process that has left its parent and dropped RAFT_HOLD is not found.\n\n"
-                + "Additional exit codes: 75 another owner holds the lock and the wait timed out, "
-                + "76 the lock was lost, 127 the command can't be started.",
+                + "Additional exit codes: 75 another owner holds the lock and the wait timed out, 76 the lock was "
+                + "lost, 127 the command can't be started.",
             "raftctl lock NAME -- COMMAND"
         )
         {
@@ -109,13 +111,13 @@ internal static class LockCommand
     {
         var name = new Argument<string?>("name")
         {
-            Description = "The lock's name. Default: all that are held, or guard rows.",
+            Description = "The lock's name. Default: all locks that are held or that guard rows.",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var command = new Command(
             "status",
             "Shows the holder of a lock and its queue; exit code 1 if it is not held.\n\n"
-                + "Without a name, as 'raftctl lock list', it lists the locks: a line each with name, fence, "
+                + "Without a name, as 'raftctl lock list', it lists the locks: one per line, with name, fence, "
                 + "owner, since when, and how many\n"
                 + "wait; NDJSON with --json."
         )
@@ -198,18 +200,19 @@ internal static class LockCommand
         var name = new Argument<string>("name") { Description = "The lock's name." };
         var owner = new Option<string?>("--owner")
         {
-            Description = "Releases this owner's hold, or ends its wait.",
+            Description = "Releases the lock if this owner holds it, or removes this owner from the queue.",
             HelpName = "name",
         };
         var fence = new Option<long?>("--fence")
         {
-            Description = "Releases the lock only if this is the fence of its holder.",
+            Description = "Releases the lock only if this is the fencing token of its holder.",
             HelpName = "number",
         };
         var force = new Option<bool>("--force") { Description = "Releases the lock, regardless of its holder." };
         var drop = new Option<bool>("--drop-guard")
         {
-            Description = "Also lets everybody write the rows that the lock guards.",
+            Description =
+                "Also removes the lock's guards, so that the guarded rows can be written without its fencing token.",
         };
         var command = new Command(
             "release",
@@ -230,7 +233,7 @@ internal static class LockCommand
                 + (result.Given(force) ? 1 : 0);
             if (selectorCount != 1)
             {
-                result.AddError("Say whose hold ends: --owner, or --fence, or --force.");
+                result.AddError("Specify which holder to release: --owner, --fence or --force.");
             }
         });
         command.SetAction(
@@ -261,7 +264,7 @@ internal static class LockCommand
                         return context.Fail(
                             ExitCodes.NotFound,
                             "not-held",
-                            $"there is no such hold on the lock '{lockName}'"
+                            $"the lock '{lockName}' is not held, or not with the specified owner or fence"
                         );
                     }
 

@@ -56,7 +56,7 @@ internal static class LockWait
             {
                 hasWarned = true;
                 await context.Terminal.Error.WriteLineAsync(
-                    $"raftctl: no node can be reached, and it is tried until one can: {why}"
+                    $"raftctl: no node can be reached; retrying until one responds: {why}"
                 );
             }
 

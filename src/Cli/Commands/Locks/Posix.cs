@@ -82,7 +82,7 @@ internal static partial class Posix
         var opened = Open(folder, O_RDONLY);
         if (opened < 0)
         {
-            throw new IOException($"{folder} can't be brought to disk: {Marshal.GetLastPInvokeErrorMessage()}");
+            throw new IOException($"can't fsync the directory {folder}: {Marshal.GetLastPInvokeErrorMessage()}");
         }
 
         using var handle = new SafeFileHandle(opened, ownsHandle: true);

@@ -41,8 +41,8 @@ internal sealed class RunningCommand(string name, string description, string for
         parsed.CommandResult is { Command: RunningCommand running } found
         && found.Tokens.Count >= 2
         && found.Tokens.Count == CountAfterDashes(parsed.Tokens)
-            ? $"no name stands before '--', so '{found.Tokens[0].Value}' is the name, "
-                + $"and '{found.Tokens[1].Value}' runs. Was this meant: {running.Form}"
+            ? $"no name was given before '--', so '{found.Tokens[0].Value}' is used as the name and "
+                + $"'{found.Tokens[1].Value}' as the command. Expected usage: {running.Form}"
             : null;
 
     private string Form => form;

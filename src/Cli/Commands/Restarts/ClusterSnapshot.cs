@@ -24,8 +24,9 @@ internal sealed record MemberSnapshot(ListedMember Listed, ExaminedNode Node, Ex
         Node.WhyNotWorking(Leader)
         ?? Status switch
         {
-            { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
-            { Leader: null } => $"{Id} knows no leader",
+            { IncompleteCopies: > 0 } =>
+                $"{Id}'s replica of the leaderless tables is still being copied from the other nodes",
+            { Leader: null } => $"{Id} reports no leader",
             { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
             // An unknown lag (null) counts as too large.
             _ when Listed.Lag is not <= MaxLag =>
@@ -69,7 +70,7 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
         var needed = (Voters / 2) + 1;
         if (Leader is null)
         {
-            return "nobody leads";
+            return "the cluster has no leader";
         }
 
         if (left < needed)
@@ -80,13 +81,13 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
 
         if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
         {
-            return $"{drained.Id} is drained, and could not lead: "
-                + $"'raftctl node undrain {drained.Id}' when its maintenance has ended";
+            return $"{drained.Id} is drained, and could not become the leader: run 'raftctl node undrain "
+                + $"{drained.Id}' when its maintenance has ended";
         }
 
         if (Find(id)?.Node.Report?.Certificate?.FilesProblem is { } problem)
         {
-            return $"it would not come back with its TLS files: {problem}";
+            return $"it would fail to rejoin with its current TLS files: {problem}";
         }
 
         // The links of the node itself don't matter while it is stopped, and its restart may be what repairs them.

@@ -50,7 +50,7 @@ internal sealed class RollingRestart(
         if (!snapshot.Replicas.IsEmpty && !context.Json)
         {
             await context.Terminal.Out.WriteLineAsync(
-                $"read replicas are left out, and may be restarted at any time: {string.Join(", ", snapshot.Replicas)}"
+                $"read replicas are skipped, and may be restarted at any time: {string.Join(", ", snapshot.Replicas)}"
             );
         }
 
@@ -121,7 +121,7 @@ internal sealed class RollingRestart(
         catch (OperationCanceledException)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: interrupted; {id} may be drained still: 'raftctl node undrain {id}'. {Resumption()}"
+                $"raftctl: interrupted; {id} may still be drained: run 'raftctl node undrain {id}'. {Resumption()}"
             );
             throw;
         }
@@ -189,7 +189,7 @@ internal sealed class RollingRestart(
             throw new RestartStoppedException(
                 ExitCodes.Rejected,
                 $"{id} can't be drained: {rejected.Message}",
-                $"'raftctl node undrain {id}' makes sure that it is not. "
+                $"Run 'raftctl node undrain {id}' to make sure that it is not left drained. "
             );
         }
     }
@@ -204,8 +204,8 @@ internal sealed class RollingRestart(
         {
             throw new RestartStoppedException(
                 ExitCodes.Rejected,
-                $"{id} runs, and can't be undrained: {rejected.Message}",
-                $"'raftctl node undrain {id}' tries it again. "
+                $"{id} is running, but can't be undrained: {rejected.Message}",
+                $"Run 'raftctl node undrain {id}' to try again. "
             );
         }
     }
@@ -231,8 +231,8 @@ internal sealed class RollingRestart(
                 ExitCodes.Local,
                 $"the command that restarts {node.Id} {ending}",
                 await UndrainIfStillRunningAsync(node)
-                    ? $"{node.Id} runs on as before, and is drained no more. "
-                    : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. "
+                    ? $"{node.Id} is still running, and is no longer drained. "
+                    : $"{node.Id} is left drained: run 'raftctl node undrain {node.Id}' when it is healthy. "
             );
         }
     }
@@ -277,9 +277,9 @@ internal sealed class RollingRestart(
                 var node = snapshot.Find(id);
                 trouble = node switch
                 {
-                    null => $"{id} is a member no more",
+                    null => $"{id} is no longer a member",
                     { Status: { } status } when status.Started == startedBefore =>
-                        $"{id} was not restarted: it runs since {startedBefore:O}",
+                        $"{id} was not restarted: it has been running since {startedBefore:O}",
                     _ => node.Trouble,
                 };
                 if (trouble is null)
@@ -302,7 +302,8 @@ internal sealed class RollingRestart(
                 throw new RestartStoppedException(
                     ExitCodes.Unavailable,
                     $"{id} is not back within {Durations.Short(within)}: {trouble}",
-                    $"{id} is left drained: when it is healthy, 'raftctl node undrain {id}', and add it to --skip. "
+                    $"{id} is left drained: when it is healthy, run 'raftctl node undrain {id}', and add it to "
+                        + "--skip. "
                 );
             }
 

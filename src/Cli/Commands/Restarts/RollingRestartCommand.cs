@@ -12,20 +12,20 @@ internal static class RollingRestartCommand
         var exec = new Option<string?>("--exec")
         {
             Description =
-                "How a node is restarted: a command for the shell, with {node}, {host} and {pid}. "
-                + "Without it, restart each node when prompted.",
+                "The shell command that restarts a node. It may use {node}, {host} and {pid}. Without "
+                + "it, restart each node when prompted.",
             HelpName = "command",
         };
         var within = new Option<TimeSpan>("--within")
         {
-            Description = "How long a node may take until it is back and has caught up, as 10m.",
+            Description = "How long a node may take until it is back and has caught up, such as 10m.",
             HelpName = "time",
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromMinutes(5),
         };
         var skip = new Option<string[]>("--skip")
         {
-            Description = "Nodes not to restart, as n1,n2: those that are done, when you resume after a stop.",
+            Description = "Nodes not to restart, such as n1,n2. Use it to resume an interrupted rolling restart.",
             HelpName = "nodes",
             CustomParser = static result =>
                 [

@@ -20,7 +20,7 @@ internal static class FailoverPlan
 
     public static string LagOf(SiteInfo site) =>
         site.Copying is { } table
-            ? $"it still copies {table}"
+            ? $"it is still copying {table}"
             : $"its lag is {Durations.Short(TimeSpan.FromMilliseconds(site.LagMs))}";
 
     public static string StateOf(SiteFailoverInfo one) =>
@@ -59,14 +59,14 @@ internal static class FailoverPlan
         if (isForced)
         {
             yield return $"  Writes and events that {name} has not sent are missing until it returns.";
-            yield return $"  While {name} is cut off, it can't know of this, and may grant keys twice: "
-                + "keep clients away from it.";
+            yield return $"  While {name} is partitioned, it does not know of the failover, so both sites may grant the "
+                + "same key: keep clients away from it.";
         }
 
         if (!CanBeStandby(site))
         {
-            yield return $"  {name} can't be a standby below state version 8, or before its first response. "
-                + "It gives up its homes, but still writes other tables: keep clients away from it.";
+            yield return $"  {name} can't be a standby below state version 8, or before its first response. It stops "
+                + "being the home site of any rows, but still writes other tables: keep clients away from it.";
         }
     }
 

@@ -26,8 +26,7 @@ internal static class ShareCommand
         };
         var conflicts = new Option<ConflictRule?>("--conflicts")
         {
-            Description =
-                "The rule for writes that did not know of each other: newest (default), merge, record, prompt or home.",
+            Description = "The conflict rule for concurrent writes: newest (default), merge, record, prompt or home.",
             HelpName = "rule",
         };
         var homes = new Option<string[]>("--home")
@@ -40,11 +39,13 @@ internal static class ShareCommand
         };
         var addSums = new Option<bool>("--add-sums")
         {
-            Description = "Shares rows that have sums. If another site has these rows too, their values add up.",
+            Description =
+                "Allows sharing a table whose existing rows have sum columns. If another site has these rows "
+                + "too, their values add up.",
         };
         var command = new Command(
             "share",
-            "Shares a table with other clusters: each of them reads and writes it, also while it is cut off."
+            "Shares a table with other clusters: each of them reads and writes it, even during a partition."
         )
         {
             name,
@@ -80,7 +81,7 @@ internal static class ShareCommand
         var sites = await client.Sites.ListAsync(context.Cancellation);
         if (sites.Name is not { } localSite)
         {
-            return FailWithoutLink(context, "this cluster has no name among sites");
+            return FailWithoutLink(context, "this cluster has no site name");
         }
 
         if (request.Sites.Find(name => sites.Items.All(linked => linked.Name != name)) is { } unlinked)
@@ -137,13 +138,10 @@ internal static class ShareCommand
         var force = new Option<bool>("--force")
         {
             Description =
-                "Leaves though this site is a home, or has rows on its clients' leases. "
-                + "Its writes that are still on their way stay here.",
+                "Unshares the table even if this site is the home of some rows, or has rows attached to its "
+                + "clients' leases. Writes that have not been replicated yet remain only at this site.",
         };
-        var command = new Command(
-            "unshare",
-            "Ends the sharing of a table in this cluster. Its rows stay, here and there."
-        )
+        var command = new Command("unshare", "Stops sharing a table from this cluster. All sites keep their rows.")
         {
             name,
             force,
@@ -168,7 +166,7 @@ internal static class ShareCommand
                             terminal,
                             table,
                             before,
-                            "to share it with them again, PUT a definition that states them"
+                            "to share the table with these rules again, PUT a definition that includes them"
                         );
                     }
 
@@ -184,7 +182,8 @@ internal static class ShareCommand
         var name = Table();
         var command = new Command(
             "join",
-            "Lets a table join that of the other sites when 'raftctl site list' asks you to decide.\n"
+            "Confirms merging this site's table with the same table at the other sites, when 'raftctl site "
+                + "list' asks you to decide.\n"
                 + "Rows from an earlier sharing then merge, also those that another site has deleted since."
         )
         {
@@ -209,17 +208,20 @@ internal static class ShareCommand
         var name = Table();
         var home = new Argument<string>("home")
         {
-            Description = "The site, or prefix=site for the rows with this key prefix: eu/=us.",
+            Description = "The new home site, or prefix=site for the rows with this key prefix: eu/=us.",
             HelpName = "[prefix=]site",
         };
         var force = new Option<bool>("--force")
         {
-            Description = "Takes the rows from a site that is lost for good. Its later writes become conflicts.",
+            Description =
+                "Takes over the rows from a home site that is permanently lost. That site's later writes "
+                + "become conflicts.",
         };
         var command = new Command(
             "home",
             "Moves rows of a shared table to another home site. Run it at the site that writes them now.\n"
-                + "Until the new one has all that was written before, such writes are rejected, and nothing is done."
+                + "Until the new home has received all earlier writes, writes to these rows are rejected and have no "
+                + "effect."
         )
         {
             name,
@@ -319,15 +321,15 @@ internal static class ShareCommand
         if (mayCollide)
         {
             await terminal.Error.WriteLineAsync(
-                $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
-                    + $"ones may lose: see 'raftctl conflict list {table}'. If this site has shared the table before, "
-                    + "'raftctl site list' may ask you to decide"
+                $"raftctl: the rows of {table} have no write timestamps yet. Where another site has other "
+                    + $"values, the newer ones may lose the conflict: see 'raftctl conflict list {table}'. If this "
+                    + "site has shared the table before, 'raftctl site list' may ask you to decide"
             );
         }
 
         if (sharing.DropsColumnRules)
         {
-            await WarnLostRulesAsync(terminal, table, before, "they go only with --conflicts merge");
+            await WarnLostRulesAsync(terminal, table, before, "they apply only with --conflicts merge");
         }
         else if (rule == ConflictRule.Merge && ColumnRulesOf(before).Count == 0)
         {
@@ -405,7 +407,7 @@ internal static class ShareCommand
             : context.Fail(
                 ExitCodes.PreconditionFailed,
                 "precondition-failed",
-                "the table's definition kept changing; nothing was done"
+                "the table's definition kept changing concurrently; nothing was done"
             );
     }
 

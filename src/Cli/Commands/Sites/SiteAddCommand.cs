@@ -19,18 +19,23 @@ internal static class SiteAddCommand
         };
 
     internal static Option<string?> TheirCa() =>
-        new("--their-ca") { Description = "The CA of the other cluster, if it has another one.", HelpName = "file" };
+        new("--their-ca")
+        {
+            Description = "The CA of the other cluster, if it differs from this cluster's.",
+            HelpName = "file",
+        };
 
     internal static Command Create(Terminal terminal, GlobalOptions globals, Argument<string> name)
     {
         var urls = new Argument<string[]>("url")
         {
-            Description = "The HTTP API of one or more of its nodes.",
+            Description = "The HTTP API URLs of one or more nodes of the other cluster.",
             Arity = ArgumentArity.OneOrMore,
         };
         var back = new Option<string[]>("--back")
         {
-            Description = "The addresses at which it reaches this cluster, if not at those of the members.",
+            Description =
+                "The URLs at which the other cluster reaches this one, if they differ from the members' URLs.",
             HelpName = "url",
         };
         var (token, authorities) = (TheirTokenFile(), TheirCa());
@@ -62,7 +67,7 @@ internal static class SiteAddCommand
                         return context.Fail(
                             ExitCodes.Usage,
                             "usage",
-                            $"'{invalidUrl}' is no address of a node: http://host:port"
+                            $"'{invalidUrl}' is not a valid node URL: use http://host:port"
                         );
                     }
 
@@ -168,9 +173,9 @@ internal static class SiteAddCommand
             .ToList();
         return left.Count == 0
             ? null
-            : $"{site.Name} does not share these tables with {returning.Name}, so the link carries none of their "
-                + $"rows: {string.Join(", ", left)}. To refill one, save its rows at {returning.Name}, unshare and "
-                + $"drop it there, and run 'raftctl table share' at {site.Name}";
+            : $"{site.Name} does not share these tables with {returning.Name}, so their rows are not "
+                + $"replicated: {string.Join(", ", left)}. To copy such a table again, save its rows at "
+                + $"{returning.Name}, unshare and drop it there, and run 'raftctl table share' at {site.Name}";
     }
 
     /// <summary>Rewrites a failure of the other site, because the usual hints name this cluster's options.</summary>
@@ -181,7 +186,7 @@ internal static class SiteAddCommand
         {
             Message = $"the site {site}: {failure.Message}",
             Hint = failed.Code is "unauthenticated" or "forbidden"
-                ? $"--their-token-file names an administrator's token of {site}."
+                ? $"Specify an administrator's token for {site} with --their-token-file."
                 : Failure.OfMismatch(failed, $"URLs of {site}", "--their-ca")
                     ?? $"Check that the nodes of {site} run at the URLs {whichUrls}.",
         };
@@ -227,7 +232,7 @@ internal static class SiteAddCommand
             return context.Fail(
                 ExitCodes.Rejected,
                 "no-name",
-                "this cluster has no name among sites",
+                "this cluster has no site name",
                 "Give it one first: raftctl site name eu"
             );
         }
@@ -237,7 +242,7 @@ internal static class SiteAddCommand
             return context.Fail(
                 ExitCodes.Rejected,
                 "no-name",
-                $"the cluster at {url} has no name among sites",
+                $"the cluster at {url} has no site name",
                 $"Give it one first: raftctl --endpoints {url} site name {siteName}"
             );
         }
@@ -304,7 +309,7 @@ internal static class SiteAddCommand
             var why = sites.Items.FirstOrDefault(other => other.Name == site)?.Waits;
             if (why is null || polls == MaxPolls)
             {
-                return why is null ? null : $"{sites.Name} gets nothing from {site} yet: {why}";
+                return why is null ? null : $"{sites.Name} is not replicating from {site} yet: {why}";
             }
 
             await Task.Delay(_pollInterval, context.Terminal.Time, context.Cancellation);

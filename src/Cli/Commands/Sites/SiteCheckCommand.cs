@@ -19,7 +19,9 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
     };
     private readonly Option<string[]> _ignore = new("--ignore")
     {
-        Description = "Leaves out an object or a kind, as the check names it: token/ops, or issuer. May be repeated.",
+        Description =
+            "Ignores an object or a kind of object, named as in the check's output, such as token/ops, or "
+            + "issuer. May be repeated.",
         HelpName = "name",
     };
     private readonly Option<string[]> _urls = new("--their-endpoints")
@@ -35,8 +37,9 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         var command = WithOptions(
             new Command(
                 "check",
-                "Lists the tables, indexes, tokens, issuers and subscriptions of another site that this one lacks.\n"
-                    + "The exit code is 8 if there are any, and 4 if the link waits."
+                "Lists the tables, indexes, tokens, issuers and subscriptions of another site that this one "
+                    + "lacks.\n"
+                    + "The exit code is 8 if there are any, and 4 if replication from that site is stalled."
             )
             {
                 name,
@@ -59,7 +62,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         {
             if (SiteAddCommand.ParseUrls(result.GetValueOrDefault<string[]>(), []) is { } invalid)
             {
-                result.AddError($"'{invalid}' is no address of a node: http://host:port");
+                result.AddError($"'{invalid}' is not a valid node URL: use http://host:port");
             }
         });
         return command;
@@ -70,7 +73,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             ? context.Fail(
                 ExitCodes.Rejected,
                 "same-name",
-                $"{name} is this site",
+                $"{name} is this site: specify the name of the other site",
                 "Run the command at the site that takes over: --endpoints URL"
             )
             : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{name}'");
@@ -115,7 +118,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
                     new(
                         ExitCodes.Rejected,
                         "other-name",
-                        $"another cluster than {site.Name} responds at its address",
+                        $"the cluster that responds at the address of {site.Name} is not that site",
                         "Specify --their-endpoints."
                     )
                 );
@@ -189,18 +192,20 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
         if (open.Count > 0)
         {
-            var hint = open.Exists(static gap => gap.Create is not null) ? "--create copies what it can. " : "";
+            var hint = open.Exists(static gap => gap.Create is not null)
+                ? "Add --create to copy the missing objects where possible. "
+                : "";
             return context.Fail(
                 ExitCodes.ReplicasDiffer,
                 "sites-differ",
                 $"{self} lacks {open.Count} of the objects of {name}",
-                $"{hint}--ignore NAME leaves out what belongs to one site."
+                $"{hint}Add --ignore NAME to skip an object that only one site needs."
             );
         }
 
         if (site.Waits is { } why)
         {
-            return context.Fail(ExitCodes.Unavailable, "link-waits", $"the link to {name} waits: {why}");
+            return context.Fail(ExitCodes.Unavailable, "link-waits", $"the link to {name} is stalled: {why}");
         }
 
         if (site.Copying is not null && await AwaitCopiesAsync(context, client, name) is { } stalled)
@@ -241,7 +246,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             workedAt = works ? time.GetTimestamp() : workedAt;
             if (time.GetElapsedTime(workedAt) >= context.TimeoutOr(_linkTimeout))
             {
-                return $"its link to {source} waits: {link.Waits}";
+                return $"its link to {source} is stalled: {link.Waits}";
             }
 
             if (link.Copying is { } table && table != said && !context.Json)

@@ -27,7 +27,7 @@ internal static class SiteCommand
     {
         var command = new Command(
             "list",
-            "Shows the other sites with lag, backlog and clock, the open conflicts, and why a link waits."
+            "Shows the other sites with lag, backlog and clock, the open conflicts, and why a link is stalled."
         );
         command.SetAction(
             CommandContext.ClientAction(
@@ -68,7 +68,7 @@ internal static class SiteCommand
         var name = Site();
         var command = new Command(
             "name",
-            "Gives this cluster the name by which others know it, or says that a restored one is that site."
+            "Sets this cluster's site name, or confirms that a restored cluster replaces the site with that name."
         )
         {
             name,
@@ -92,11 +92,13 @@ internal static class SiteCommand
         var name = Site();
         var lost = new Option<bool>("--lost")
         {
-            Description = "The site is lost for good: takes it out of all tables, and moves its homes here.",
+            Description =
+                "For a permanently lost site: removes it from all shared tables, and makes this site the home "
+                + "of its rows.",
         };
         var command = new Command(
             "remove",
-            "Ends the link to another cluster, on this side. Rows that came from there stay."
+            "Removes this cluster's link to another site. Rows that were replicated from that site are kept."
         )
         {
             name,
@@ -128,7 +130,8 @@ internal static class SiteCommand
         if (sites.Items.FirstOrDefault(site => site.Name == name) is { Tables.Count: > 0 } removed)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: {name} has left these tables, and 'site add' will not bring it back into them: "
+                $"raftctl: {name} was removed from these shared tables, and 'site add' will not share them with "
+                    + "it again: "
                     + string.Join(", ", removed.Tables)
             );
         }
@@ -233,5 +236,5 @@ internal static class SiteCommand
 
     private static string Time(long milliseconds) => Durations.Short(TimeSpan.FromMilliseconds(milliseconds));
 
-    private static Argument<string> Site() => new("name") { Description = "The cluster's name among sites, as eu." };
+    private static Argument<string> Site() => new("name") { Description = "The cluster's site name, such as eu." };
 }

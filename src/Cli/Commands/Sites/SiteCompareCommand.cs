@@ -24,7 +24,7 @@ internal static class SiteCompareCommand
     {
         var name = new Argument<string?>("name")
         {
-            Description = "The other site; without it, each one.",
+            Description = "The other site. Default: all linked sites.",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var command = new Command(
@@ -124,9 +124,9 @@ internal static class SiteCompareCommand
 
     /// <summary>Guesses why the other site has not started. It does not report its reason to other sites.</summary>
     internal static string WhyNotBegun(long backlog) =>
-        "it has not begun its part"
+        "that site has not started its side of the comparison"
         + (backlog > 0 ? $", and has yet to apply {backlog} of this site's revisions" : "")
-        + ". Its disk may be low, or its link to this site may be down: 'raftctl site list' there says which";
+        + ". It may be low on disk space, or its link to this site may be down: 'raftctl site list' there says which";
 
     private static async Task<(string Line, int ExitCode)> CompareAsync(
         RaftClusterClient client,

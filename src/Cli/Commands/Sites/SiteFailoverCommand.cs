@@ -19,7 +19,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
     private readonly List<string> _lines = [];
     private readonly Option<bool> _yes = new("--yes")
     {
-        Description = "Does it. Without this, raftctl shows the plan and changes nothing.",
+        Description = "Carries out the plan. Without this option, raftctl shows the plan and changes nothing.",
     };
     private readonly Option<bool> _noCheck = new("--no-check")
     {
@@ -27,14 +27,16 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
     };
     private readonly Option<bool> _force = new("--force")
     {
-        Description = "The site can't be reached: takes over without its last writes, which merge when it returns.",
+        Description =
+            "For an unreachable site: takes over without its latest writes, which are merged when it returns.",
     };
 
     internal Command Failover() =>
         Complete(
             new(
                 "failover",
-                "Makes another site a standby, and takes over its homes and definitions. Run it at the site that stays."
+                "Fails over from another site, which becomes a standby. This site takes over as the home of "
+                    + "its rows and the owner of its table definitions. Run it at the site that stays active."
             )
             {
                 _force,
@@ -44,7 +46,11 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
 
     internal Command Failback() =>
         Complete(
-            new("failback", "Waits until a standby has caught up, and gives it its homes and definitions back."),
+            new(
+                "failback",
+                "Reverses a failover: waits until the standby site has caught up, and makes it the home of its "
+                    + "rows and the owner of its table definitions again."
+            ),
             FailBackAsync
         );
 
@@ -78,8 +84,9 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         {
             await SayAsync(
                 context,
-                $"  This replaces the failover to {earlier}, which keeps the homes that it took until the failback.",
-                $"  {site} then owns and writes the tables that {self} lacks again, apart from those homes."
+                $"  This replaces the failover to {earlier}, which remains the home of the rows that it took "
+                    + "over until the failback.",
+                $"  {site} then again owns and writes the tables that {self} does not have, except for those rows."
             );
         }
 
@@ -138,7 +145,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
 
         if (FailoverOf(sites, site) is not { } failover)
         {
-            return await EndAsync(context, site, "active", $"{site} is no standby.");
+            return await EndAsync(context, site, "active", $"{site} is not a standby.");
         }
 
         var partner = site == self ? failover.To : site;
@@ -147,14 +154,14 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
             return context.Fail(
                 ExitCodes.Rejected,
                 "conflict",
-                $"{site} has failed over to {failover.To}: fail it back there"
+                $"{site} has failed over to {failover.To}: run the failback at that site"
             );
         }
 
         await SayAsync(
             context,
             FailoverPlan.StateOf(failover),
-            $"{site} catches up, and gets its homes and definitions back"
+            $"{site} catches up, and again becomes the home of its rows and the owner of its table definitions"
         );
         if (failover.Phase == FailoverPlan.Standby)
         {
@@ -162,7 +169,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
             var hint =
                 site == self
                     ? $"If {partner} is lost: raftctl site failover {partner} --force --yes"
-                    : $"Repeat the command when {site} runs.";
+                    : $"Repeat the command when {site} is running.";
             if (
                 (
                     await AwaitLinkAsync(context, client, partner, timeout, hint)
@@ -211,7 +218,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         var (open, _, failure) = await _check.CompareAsync(context, client, self, link, target, mayCreate: isReal);
         if (failure is not null)
         {
-            return (failure with { Hint = $"{failure.Hint} --no-check goes on without the check." }).Report(
+            return (failure with { Hint = $"{failure.Hint} Add --no-check to skip the check." }).Report(
                 terminal,
                 context.Json
             );
@@ -221,8 +228,9 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
             ? context.Fail(
                 ExitCodes.ReplicasDiffer,
                 "sites-differ",
-                $"{target} needs {needed.Name} for the shared tables; no home has moved",
-                "--create copies what it can. --ignore NAME leaves out what belongs to one site."
+                $"{target} needs {needed.Name} for the shared tables; no rows have changed their home site",
+                "Add --create to copy the missing objects where possible. Add --ignore NAME to skip an object "
+                    + "that only one site needs."
             )
             : null;
     }
@@ -244,7 +252,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                 return context.Fail(
                     ExitCodes.Unavailable,
                     "link-waits",
-                    $"the link to {site} waits: {why}; nothing was done",
+                    $"the link to {site} is stalled: {why}; nothing was done",
                     hint
                 );
             }
@@ -264,7 +272,8 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         Func<string?, bool> isReached
     )
     {
-        const string Hint = "The sites go on by themselves. Repeat the command to wait, or see 'raftctl site list'.";
+        const string Hint =
+            "The sites continue in the background. Repeat the command to wait, or see 'raftctl site list'.";
         var (started, said) = (terminal.Time.GetTimestamp(), new HashSet<string>());
         context.Outcome = Outcome.Applied;
         try
@@ -279,7 +288,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                     return context.Fail(
                         ExitCodes.PreconditionFailed,
                         "conflict",
-                        "another command has reversed this one"
+                        "another command has reversed this failover or failback"
                     );
                 }
 

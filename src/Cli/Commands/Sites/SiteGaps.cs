@@ -147,13 +147,15 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             if (shared.Count > 0 && (!movesGuards || offered > MaxGuards || bytes > MaxGuardBytes))
             {
                 var why = movesGuards
-                    ? $"a failover moves only {MaxGuards} guards, or {MaxGuardBytes >> 10} KiB: drop unused ones"
-                    : "its guards move only if both sites have state version 9";
+                    ? $"a failover moves only {MaxGuards} lock guards, or {MaxGuardBytes >> 10} KiB: drop unused ones"
+                    : "the lock's guards move in a failover only if both sites have state version 9";
                 gaps.Add(new(SiteGap.Missing, $"lock/{one.Name}", why) { ConcernsSharedRows = true });
             }
             else if (one.Guard.Except(shared).Except(guardsThere.GetValueOrDefault(one.Name, [])).Any())
             {
-                var why = $"its guards of unshared tables stay at {source.Name}: acquire it at {target.Name} with them";
+                var why =
+                    $"the lock's guards on unshared tables stay at {source.Name}: acquire the lock at "
+                    + $"{target.Name} with the same guards";
                 gaps.Add(new(SiteGap.Note, $"lock/{one.Name}", why));
             }
         }
@@ -193,7 +195,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         new(
             SiteGap.Differs,
             name,
-            $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too, or create it anew"
+            $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too, or recreate it"
         );
 
     private SiteGap? OfToken(TokenInfo token, string? exported)
@@ -224,9 +226,9 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             var there when SiteContents.SecretOf(there) == SiteContents.SecretOf(exported) => new(
                 SiteGap.Differs,
                 name,
-                $"it has other rights or limits at {target.Name}: change them there, or create it anew at {source.Name}"
+                $"it has other rights or limits at {target.Name}: change them there, or recreate it at {source.Name}"
             ),
-            _ => new(SiteGap.Differs, name, $"it has another secret: revoke it at {target.Name} to have it copied"),
+            _ => new(SiteGap.Differs, name, $"it has a different secret: revoke it at {target.Name} to have it copied"),
         };
     }
 
@@ -268,7 +270,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             var (ours, theirs) = (DefinitionOf(subscription), DefinitionOf(there));
             if (Array.Find(_selection, member => !JsonNode.DeepEquals(ours[member], theirs[member])) is { } other)
             {
-                return gap with { State = SiteGap.Differs, Detail = $"it has another '{other}' at {target.Name}" };
+                return gap with { State = SiteGap.Differs, Detail = $"its setting '{other}' differs at {target.Name}" };
             }
 
             return subscription.State == SubscriptionState.Active && there.State != SubscriptionState.Active
@@ -285,7 +287,9 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             { Origin: SubscriptionOrigin.Any } when gap.ConcernsSharedRows => gap with
             {
                 State = SiteGap.Note,
-                Detail = $"with the origin any, a copy would repeat each event: create it once {source.Name} is lost",
+                Detail =
+                    "it has --origin any, so a copy would deliver each event twice: create it only after "
+                    + $"{source.Name} is lost",
             },
             { Push: not null } => gap with
             {

@@ -16,13 +16,22 @@ internal static class SubscriptionCommand
             List(terminal, globals),
             Named(terminal, globals, new("show", "Shows a subscription's definition, state and lag."), ShowAsync),
             Named(terminal, globals, new("pause", "Stops the deliveries. History is still retained."), PauseAsync),
-            Named(terminal, globals, new("resume", "Delivers again, and retries failed events now."), ResumeAsync),
+            Named(
+                terminal,
+                globals,
+                new("resume", "Resumes the deliveries, and retries failed events now."),
+                ResumeAsync
+            ),
             Replay(terminal, globals),
             Dead(terminal, globals),
             Named(
                 terminal,
                 globals,
-                new("secret", "Gives a webhook a new signing secret and prints it. The old one signs too for 24 h."),
+                new(
+                    "secret",
+                    "Gives a webhook a new signing secret and prints it. For 24 hours, requests are also "
+                        + "signed with the old secret."
+                ),
                 SecretAsync
             ),
             Named(
@@ -41,7 +50,7 @@ internal static class SubscriptionCommand
         Func<CommandContext, SubscriptionClient, Task<int>> action
     )
     {
-        var name = new Argument<string>("name") { Description = "The subscription's name, as jobs." };
+        var name = new Argument<string>("name") { Description = "The subscription's name, such as jobs." };
         command.Arguments.Insert(0, name);
         command.SetAction(
             CommandContext.ClientAction(
@@ -106,7 +115,7 @@ internal static class SubscriptionCommand
         var dead = new Option<bool>("--dead") { Description = "Delivers the dead letters again." };
         var command = new Command(
             "replay",
-            "Delivers changes or dead letters again. This also resumes a lost subscription."
+            "Delivers changes or dead letters again. This also resumes a subscription in the state 'lost'."
         )
         {
             from,
@@ -157,7 +166,7 @@ internal static class SubscriptionCommand
 
     private static Command Dead(Terminal terminal, GlobalOptions globals)
     {
-        var discard = new Option<bool>("--discard") { Description = "Deletes all dead letters for good." };
+        var discard = new Option<bool>("--discard") { Description = "Deletes all dead letters permanently." };
         var command = new Command("dead", "Lists the events whose last attempt failed; with --json also their rows.")
         {
             discard,
@@ -234,7 +243,7 @@ internal static class SubscriptionCommand
             ExitCodes.NotFound,
             "not-found",
             $"there is no subscription '{subscription.Name}'",
-            "'raftctl subscription list' shows those that there are."
+            "'raftctl subscription list' shows the existing subscriptions."
         );
 
     private static long? RevisionOf(string text) =>

@@ -32,38 +32,93 @@ internal static class SubscriptionCreateCommand
     /// </summary>
     private static readonly (string Option, string Value, string Member, Shape Shape, string Help)[] _options =
     [
-        ("--table", "table", "table", Shape.Text, "Only rows of this table (default: kv and all with a leader)."),
+        (
+            "--table",
+            "table",
+            "table",
+            Shape.Text,
+            "Only rows of this table (default: kv and all tables with a leader)."
+        ),
         ("--prefix", "prefix", "prefix", Shape.Text, "Only keys with this prefix."),
         ("--on", "list", "on", Shape.Words, "Only these changes: insert, update, delete, comma separated."),
-        ("--where", "filter", "where", Shape.Texts, "Only rows that meet it, as status:eq:paid. May be repeated."),
+        (
+            "--where",
+            "filter",
+            "where",
+            Shape.Texts,
+            "Only rows that match this filter, such as status:eq:paid. May be repeated."
+        ),
         ("--changed", "columns", "changed", Shape.Words, "Only updates that change one of these columns."),
         ("--from", "revision", "from", Shape.Number, "The first revision, or 0 for all rows (default: the next one)."),
-        ("--order", "order", "order", Shape.Text, "key (default) keeps each key's events in order; total all events."),
-        ("--by", "column", "by", Shape.Text, "Keeps the order by this column's value, and not by the row's key."),
-        ("--origin", "origin", "origin", Shape.Text, "On shared tables: own (default), or any for all sites' writes."),
-        ("--hold", "time", "hold", Shape.Text, "How long history is retained for it (default: 96h)."),
-        ("--claim-for", "time", "claimFor", Shape.Text, "How long a worker's claim lasts (default: 30s)."),
-        ("--retries", "times", "retries", Shape.Words, "The pauses between attempts, as 1s,1m,1h."),
-        ("--on-failure", "what", "onFailure", Shape.Text, "After the last attempt: dead (default), or stop the key."),
-        ("--owner", "token", "owner", Shape.Text, "The one token that may use it although it only reads."),
+        (
+            "--order",
+            "order",
+            "order",
+            Shape.Text,
+            "The delivery order: key (default) orders the events of each key, and total orders all events."
+        ),
+        ("--by", "column", "by", Shape.Text, "Orders events by this column's value, and not by the row's key."),
+        (
+            "--origin",
+            "origin",
+            "origin",
+            Shape.Text,
+            "On shared tables: own (default) for this site's writes, or any for all sites' writes."
+        ),
+        (
+            "--hold",
+            "time",
+            "hold",
+            Shape.Text,
+            "How long undelivered history is retained for the subscription (default: 96h)."
+        ),
+        (
+            "--claim-for",
+            "time",
+            "claimFor",
+            Shape.Text,
+            "How long claimed events stay reserved for a worker (default: 30s)."
+        ),
+        ("--retries", "times", "retries", Shape.Words, "The pauses between attempts, such as 1s,1m,1h."),
+        (
+            "--on-failure",
+            "what",
+            "onFailure",
+            Shape.Text,
+            "What happens when an event's last attempt fails: dead (default) makes it a dead letter, and stop "
+                + "halts the deliveries for its key."
+        ),
+        ("--owner", "token", "owner", Shape.Text, "A read-only token that is allowed to consume this subscription."),
         ("--url", "url", "push.url", Shape.Text, "Pushes the events to this webhook. Without it, workers pull them."),
         (
             "--header",
             "header",
             "push.headers",
             Shape.Headers,
-            "A header of each push, as 'X-Shop: 7'. May be repeated."
+            "An HTTP header for each webhook request, such as 'X-Shop: 7'. May be repeated."
         ),
-        ("--format", "format", "format", Shape.Text, "The format of pushes: json (default), cloudevents or debezium."),
-        ("--most", "number", "push.most", Shape.Number, "The maximum number of events in one push (default: 1)."),
+        (
+            "--format",
+            "format",
+            "format",
+            Shape.Text,
+            "The format of webhook requests: json (default), cloudevents or debezium."
+        ),
+        (
+            "--most",
+            "number",
+            "push.most",
+            Shape.Number,
+            "The maximum number of events in one webhook request (default: 1)."
+        ),
         (
             "--concurrency",
             "number",
             "push.concurrency",
             Shape.Number,
-            "The maximum number of concurrent pushes (default: 16)."
+            "The maximum number of concurrent webhook requests (default: 16)."
         ),
-        ("--push-timeout", "time", "push.timeout", Shape.Text, "How long a push may take (default: 15s)."),
+        ("--push-timeout", "time", "push.timeout", Shape.Text, "How long a webhook request may take (default: 15s)."),
     ];
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -75,7 +130,7 @@ internal static class SubscriptionCreateCommand
         };
         var change = new Option<bool>("--or-change")
         {
-            Description = "Keeps what the options do not specify, if the subscription exists.",
+            Description = "If the subscription exists, changes only the specified settings.",
         };
         var noReplace = new Option<bool>("--no-replace")
         {
@@ -87,12 +142,12 @@ internal static class SubscriptionCreateCommand
         };
         var yes = new Option<bool>("--yes")
         {
-            Description = "Removes stored settings without the question that a terminal gets.",
+            Description = "Removes stored settings without asking for confirmation.",
         };
         var command = new Command(
             "create",
-            "Makes a subscription, or replaces its definition. Prints a new webhook's signing secret, this once. "
-                + "It is safe to retry."
+            "Creates a subscription, or replaces its definition. Prints a new webhook's signing secret only "
+                + "this once. It is safe to retry."
         )
         {
             file,
@@ -193,7 +248,7 @@ internal static class SubscriptionCreateCommand
                 return context.Fail(
                     ExitCodes.PreconditionFailed,
                     "precondition-failed",
-                    $"subscription '{existing.Name}' is there already, and differs in {changed}"
+                    $"subscription '{existing.Name}' already exists, and differs in {changed}"
                 );
             }
 
@@ -222,8 +277,9 @@ internal static class SubscriptionCreateCommand
         if (endsWebhook)
         {
             await context.Terminal.Error.WriteLineAsync(
-                "raftctl: the webhook is now a queue, and its signing secret and headers are deleted. To push again, "
-                    + "specify --url and each --header, and give the receiver the new secret."
+                "raftctl: the subscription is now a pull queue instead of a webhook, and its signing secret "
+                    + "and headers are deleted. To push again, specify --url and each --header, and give the "
+                    + "receiver the new secret."
             );
         }
 
@@ -277,7 +333,7 @@ internal static class SubscriptionCreateCommand
             headers[parts[0]] =
                 parts.Length == 2
                     ? parts[1]
-                    : throw new ArgumentException("--header takes a name, a colon and a value, as 'X-Shop: 7'.");
+                    : throw new ArgumentException("--header takes a name, a colon and a value, such as 'X-Shop: 7'.");
         }
 
         return headers;

@@ -10,7 +10,9 @@ internal static class ColumnCommands
     {
         var erase = new Option<bool>("--erase")
         {
-            Description = "A new column starts empty, even if a definition had only omitted it.",
+            Description =
+                "Starts the new column empty: erases the values left from a column of that name that an "
+                + "earlier definition omitted.",
         };
         return Complete(
             terminal,

@@ -21,8 +21,8 @@ internal static class ColumnText
         )
         {
             result.AddError(
-                $"'{text}' is no column; write name:type, name:type? or name:type=default, "
-                    + $"with type one of string, number, boolean, time, object, array, any."
+                $"'{text}' is not a valid column definition; write name:type, name:type? or name:type=default, "
+                    + "with type one of string, number, boolean, time, object, array, any."
             );
             return new Column("", ColumnType.Any);
         }

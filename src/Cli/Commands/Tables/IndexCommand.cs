@@ -28,13 +28,13 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         new IndexCommand(terminal, globals).Build();
 
     private Command Build() =>
-        new("index", "Makes, lists, verifies and drops the indexes of a table. 'row list --index' reads by one.")
+        new("index", "Creates, lists, verifies and drops the indexes of a table. 'row list --index' reads by one.")
         {
             Complete(
                 new(
                     "create",
-                    "Makes an index, and waits until it is built. Writes go on meanwhile. "
-                        + "You can safely repeat the command."
+                    "Creates an index, and waits until it is built. Writes continue meanwhile. You can safely "
+                        + "repeat the command."
                 )
                 {
                     _table,
@@ -56,7 +56,7 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
                 VerifyAsync
             ),
             Complete(
-                new("duplicates", "Lists the keys of rows that fail a unique index, one line for each value.")
+                new("duplicates", "Lists the keys of rows that violate a unique index, one line for each value.")
                 {
                     _table,
                     _name,
@@ -114,12 +114,17 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         catch (RaftClusterException failed) when (index.State is IndexState.Failed)
         {
             const string Hint =
-                "'raftctl index duplicates' lists the rows. Mend them and repeat the command, or drop the index.";
+                "'raftctl index duplicates' lists the rows. Fix them and repeat the command, or drop the index.";
             return context.Fail(ExitCodes.Rejected, "index-failed", failed.Message, Hint);
         }
         catch (OperationCanceledException)
         {
-            return context.Fail(ExitCodes.Interrupted, "interrupted", "interrupted", "The build goes on.");
+            return context.Fail(
+                ExitCodes.Interrupted,
+                "interrupted",
+                "interrupted",
+                "The build continues in the background."
+            );
         }
 
         await terminal.Out.WriteLineAsync(

@@ -34,10 +34,10 @@ internal sealed class LeaderlessChange
             if (ChangeOf(words[0], words.ElementAtOrDefault(1) ?? "") is not { } change)
             {
                 result.AddError(
-                    $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
-                        + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
-                        + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults, and reset "
-                        + "the first three."
+                    "--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not "
+                        + $"'{part}'. COUNT may be all. n=COUNT and partitions=COUNT shard the table across the "
+                        + "members. w=majority, r=majority, sloppy=false and ttl=never restore the defaults, and the "
+                        + "word reset restores those of w, r and sloppy."
                 );
                 return null;
             }

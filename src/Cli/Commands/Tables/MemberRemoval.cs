@@ -62,7 +62,8 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             // The error says only that an attempt timed out. Tell the user how far the removal has come.
             await context.Terminal.Error.WriteLineAsync(
                 progress.Partitions == 0
-                    ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
+                    ? $"raftctl: {id} is still transferring its last rows to other members; see 'raftctl table "
+                        + "copies TABLE'."
                     : string.Create(
                         CultureInfo.InvariantCulture,
                         $"raftctl: {id} still holds {progress.Partitions} partitions; "
@@ -81,7 +82,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         {
             null => $"removing {id}",
             { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
-            { Partitions: 0 } => $"removing {id}: it hands its last rows over",
+            { Partitions: 0 } => $"removing {id}: transferring its last rows",
             var progress => string.Create(
                 CultureInfo.InvariantCulture,
                 $"removing {id}: it holds {progress.Partitions} partitions"

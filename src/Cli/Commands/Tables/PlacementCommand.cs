@@ -16,7 +16,7 @@ internal static class PlacementCommand
     private static readonly TimeSpan _reportInterval = TimeSpan.FromSeconds(5);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
-        new("placement", "Pauses and resumes the moves of partitions, in all placed tables.")
+        new("placement", "Pauses and resumes the moves of partitions, in all sharded tables.")
         {
             Switch(terminal, globals, "pause", "Starts no new moves. Running moves still finish.", isPaused: true),
             Switch(terminal, globals, "resume", "Lets partitions move again, also after a recovery.", isPaused: false),
@@ -30,7 +30,11 @@ internal static class PlacementCommand
             Description =
                 "Waits until nothing is left to move. It fails when moves are paused, or after a specified --timeout.",
         };
-        var command = new Command("placement", "Shows where the partitions of a placed table are.") { name, wait };
+        var command = new Command("placement", "Shows which members store the partitions of a sharded table.")
+        {
+            name,
+            wait,
+        };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -53,7 +57,7 @@ internal static class PlacementCommand
     {
         var name = Name();
         var key = new Argument<string>("key") { Description = "The row's key." };
-        var command = new Command("holders", "Shows which members hold a key of a placed table.") { name, key };
+        var command = new Command("holders", "Shows which members hold a key of a sharded table.") { name, key };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

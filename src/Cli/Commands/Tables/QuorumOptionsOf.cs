@@ -12,14 +12,14 @@ internal sealed class QuorumOptionsOf
 
     private readonly Option<bool> _sloppy = new("--sloppy")
     {
-        Description = "In a table without a leader: continues with fewer replicas when the others are unreachable.",
+        Description = "In a leaderless table: continues with fewer replicas when the others are unreachable.",
     };
 
     private readonly Option<string?> _resolve = new("--resolve")
     {
         Description =
-            "In a table that records or merges conflicts: replaces what the read of this context showed. 'row get "
-            + "--json' shows it.",
+            "In a table that records or merges conflicts: replaces the row versions that were read with this "
+            + "causal context. 'row get --json' prints the context.",
         HelpName = "context",
     };
 
@@ -32,9 +32,9 @@ internal sealed class QuorumOptionsOf
         _quorum = new Option<Quorum?>(writes ? "--w" : "--r")
         {
             Description =
-                $"In a table without a leader: how many "
+                "In a leaderless table: how many "
                 + $"{(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or "
-                + $"all. Default: as the table says.",
+                + "all. Default: the table's setting.",
             HelpName = "copies",
             CustomParser = Parse,
         };
@@ -78,7 +78,7 @@ internal sealed class QuorumOptionsOf
         };
         if (quorum is null)
         {
-            result.AddError($"'{text}' is not a number of replicas; write a number from 1, majority or all.");
+            result.AddError($"'{text}' is not a number of replicas; use a positive integer, majority or all.");
         }
 
         return quorum;

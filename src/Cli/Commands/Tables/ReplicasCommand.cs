@@ -20,7 +20,7 @@ internal static class ReplicasCommand
     internal static Command Show(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-        var command = new Command("copies", "Shows what each node has of a table without a leader.") { name };
+        var command = new Command("copies", "Shows the state of each node's replica of a leaderless table.") { name };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -77,8 +77,8 @@ internal static class ReplicasCommand
         };
         var command = new Command(
             "compare",
-            "Compares a node's replica of a table without a leader with the others, "
-                + "and repairs the differences. Nodes do this automatically once an hour."
+            "Compares a node's replica of a leaderless table with the others, and repairs the differences. "
+                + "Nodes do this automatically once an hour."
         )
         {
             name,
@@ -120,9 +120,9 @@ internal static class ReplicasCommand
                     if (context.Parsed.GetValue(acceptsLoss))
                     {
                         await terminal.Error.WriteLineAsync(
-                            "Writes that only the lost disks had are gone, "
-                                + "so rows whose deletes only they had are back. "
-                                + "A disk that returns sets its rows aside, and 'raftctl doctor' names the file."
+                            "Writes that only the lost disks had are gone, and rows that were deleted only on "
+                                + "those disks reappear. If a lost disk returns, its rows are quarantined in a file, "
+                                + "which 'raftctl doctor' shows."
                         );
                     }
 
@@ -154,7 +154,7 @@ internal static class ReplicasCommand
         if (!before.Select(static replica => replica.Hash).SequenceEqual(now.Select(static replica => replica.Hash)))
         {
             code = ExitCodes.Ok;
-            why = "but they are changing, so writes on their way may be the cause";
+            why = "but they are changing, so writes in flight may be the cause";
         }
         else if (!Differ(now, static replica => replica.Rows) && Differ(now, static replica => replica.Deleted))
         {

@@ -14,14 +14,17 @@ internal static class RowChangeCommands
     {
         var column = new Argument<string>("column")
         {
-            Description = "A column of numbers; without a leader, one that is merged as a sum.",
+            Description = "A number column. In a leaderless table, it must have the merge rule sum.",
         };
         var by = new Argument<decimal>("by")
         {
-            Description = "The amount, as 1 or -0.5.",
+            Description = "The amount, such as 1 or -0.5.",
             CustomParser = AddCommand.Number,
         };
-        var command = new Command("add", "Adds to a number of a row, and prints the sum. It never adds twice.");
+        var command = new Command(
+            "add",
+            "Adds to a number column of a row, and prints the sum. A retry never adds twice."
+        );
         return Complete(
             terminal,
             globals,
@@ -44,7 +47,7 @@ internal static class RowChangeCommands
         OfElement(
             terminal,
             globals,
-            new("add-element", "Adds an element to a set of a row without a leader."),
+            new("add-element", "Adds an element to a set column of a row in a leaderless table."),
             RowChange.AddElement
         );
 
@@ -52,7 +55,7 @@ internal static class RowChangeCommands
         OfElement(
             terminal,
             globals,
-            new("remove-element", "Removes an element from a set of a row without a leader."),
+            new("remove-element", "Removes an element from a set column of a row in a leaderless table."),
             RowChange.RemoveElement
         );
 
@@ -60,7 +63,7 @@ internal static class RowChangeCommands
         Complete(
             terminal,
             globals,
-            new("touch", "Resets the expiry of a row, also of kv, without changing its value."),
+            new("touch", "Resets the expiry of a row in any table, including kv, without changing its value."),
             [],
             change: null
         );
@@ -70,8 +73,8 @@ internal static class RowChangeCommands
         new("--ttl")
         {
             Description =
-                "The row expires after this time, as 30s. 'never' ends an expiry in 'row touch', and overrides the "
-                + "default of a table without a leader.",
+                "The row expires after this time, such as 30s. 'never' removes the expiry in 'row touch', and "
+                + "overrides the default of a leaderless table.",
             HelpName = "time",
             CustomParser = ParseTtl,
         };

@@ -128,7 +128,7 @@ internal static class RowCommand
         var table = TableName();
         var key = Key();
         var value = InputValue.Argument("json", "The changes, a JSON object");
-        var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a member.")
+        var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a field.")
         {
             table,
             key,
@@ -158,11 +158,7 @@ internal static class RowCommand
     {
         var table = TableName();
         var value = InputValue.Argument("json", "The row, a JSON object");
-        var command = new Command("insert", "Writes a new row and prints the key that was made for it.")
-        {
-            table,
-            value,
-        };
+        var command = new Command("insert", "Writes a new row and prints its generated key.") { table, value };
         var write = new WriteOptionsOf(command, conditions: false);
         var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(
@@ -227,8 +223,8 @@ internal static class RowCommand
         var guard = new Option<CsvGuard?>("--guard")
         {
             Description =
-                "For --csv: the text that gets an apostrophe before it. 'all' also keeps spreadsheets from "
-                + "converting text such as 00600. Default: formulas.",
+                "For --csv: which text cells are escaped with a leading apostrophe. 'all' also keeps "
+                + "spreadsheets from converting text such as 00600. Default: formulas.",
             HelpName = "formulas|all|none",
         };
         var bom = new Option<bool>("--bom") { Description = "For --csv: begins with a byte-order mark, for Excel." };
@@ -261,7 +257,7 @@ internal static class RowCommand
                     if (context.Parsed.GetValue(csv))
                     {
                         return context.Json || range.Counts(context.Parsed)
-                            ? throw new ArgumentException("--csv goes with neither --json nor --count.")
+                            ? throw new ArgumentException("--csv can't be used with --json or --count.")
                             : await CsvListing.PrintAsync(
                                 context,
                                 client,

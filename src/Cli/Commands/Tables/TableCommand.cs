@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 internal static class TableCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
-        new("table", "Makes, changes, shows and drops tables.")
+        new("table", "Creates, changes, shows and drops tables.")
         {
             TableCreateCommand.Create(terminal, globals),
             TableCreateCommand.Ensure(terminal, globals),

@@ -24,14 +24,15 @@ internal sealed partial class TableCreateCommand
 
     private Command BuildEnsure(Terminal terminal, GlobalOptions globals)
     {
-        _maxRows.Description = "The maximum number of rows of a new table. It raises a lower quota.";
-        _maxBytes.Description = "The same for the bytes of all keys and values, as 64MiB.";
-        _leaderless.Description = "Makes a new table one without a leader, as in 'table create'.";
+        _maxRows.Description =
+            "The maximum number of rows of a new table. If an existing table has a lower quota, it is raised.";
+        _maxBytes.Description = "Like --max-rows, but for the total size of all keys and values, such as 64MiB.";
+        _leaderless.Description = "Creates the table as leaderless if it is new, as in 'table create'.";
         var command = new Command(
             "ensure",
-            "Makes a table, or adds the columns and indexes that it lacks.\n\n"
-                + "It never drops, narrows or erases, so every deployment may run it, also an older one. "
-                + "It waits until the indexes are built."
+            "Creates a table, or adds the columns and indexes that it lacks.\n\n"
+                + "It never drops, narrows or erases, so every deployment may run it, also an older one. It waits "
+                + "until the indexes are built."
         )
         {
             _name,

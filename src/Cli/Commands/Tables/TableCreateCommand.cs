@@ -41,7 +41,7 @@ internal sealed partial class TableCreateCommand
 
     private readonly Option<Limit?> _maxBytes = LimitOption(
         "--max-bytes",
-        "The maximum number of bytes of all keys and values together, as 64MiB. 'none' removes the limit.",
+        "The maximum number of bytes of all keys and values together, such as 64MiB. 'none' removes the limit.",
         "size",
         isSize: true
     );
@@ -49,10 +49,10 @@ internal sealed partial class TableCreateCommand
     private readonly Option<LeaderlessChange?> _leaderless = new("--leaderless")
     {
         Description =
-            "Makes a table without a leader, which any node reads and writes, "
-            + "also while there is no leader: alone for "
-            + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members. "
-            + "With --or-change, 'reset' returns the quorums that it does not name to majorities.",
+            "Creates a leaderless table, which any node can read and write, even while the cluster has no "
+            + "leader. Without a value, it uses majority quorums; or specify settings such as "
+            + "'w=1,r=1,sloppy,ttl=30m'. 'n=3' stores each row on three of the members. With --or-change, "
+            + "'reset' sets the quorums that you do not specify back to majority.",
         HelpName = "terms",
         CustomParser = LeaderlessChange.Parse,
         Arity = ArgumentArity.ZeroOrOne,
@@ -61,8 +61,7 @@ internal sealed partial class TableCreateCommand
     private readonly Option<ConflictRule?> _conflicts = new("--conflicts")
     {
         Description =
-            "The rule for writes that did not know of each other, in a table without a leader: newest, merge, "
-            + "record or prompt.",
+            "The conflict rule for concurrent writes, in a leaderless table: newest, merge, record or prompt.",
         HelpName = "rule",
     };
 
@@ -81,7 +80,7 @@ internal sealed partial class TableCreateCommand
 
     private readonly Option<bool> _yes = new("--yes")
     {
-        Description = "Drops columns without the question that a terminal gets.",
+        Description = "Drops columns without asking for confirmation.",
     };
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -91,16 +90,16 @@ internal sealed partial class TableCreateCommand
     {
         var command = new Command(
             "create",
-            "Makes a table.\n\n"
-                + "Types: string, number, boolean, time, object, array, any. A default is JSON or plain text. "
-                + "The leader replaces 'now' by the time of\n"
+            "Creates a table.\n\n"
+                + "Types: string, number, boolean, time, object, array, any. A default is JSON or plain text. The "
+                + "leader replaces 'now' by the time of\n"
                 + "the write, and 'uuid' by a new UUID.\n\n"
                 + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c "
                 + "since:time=now\n\n"
-                + "With --or-change, each option replaces its part: "
-                + "'--max-rows none --or-change' removes the quota and keeps the\n"
-                + "columns. --column and --definition drop the columns that they omit; "
-                + "'table ensure' keeps them. You can safely\n"
+                + "With --or-change, each option replaces its part: '--max-rows none --or-change' removes the quota "
+                + "and keeps the\n"
+                + "columns. --column and --definition drop the columns that they omit; 'table ensure' keeps them. "
+                + "You can safely\n"
                 + "repeat the command. kv always exists, and can only have a quota."
         )
         {
@@ -343,7 +342,7 @@ internal sealed partial class TableCreateCommand
 
                 if (text != "none")
                 {
-                    result.AddError($"{name} is {(isSize ? Measures.SizeForm : "an integer from 0")}, or none.");
+                    result.AddError($"{name} must be {(isSize ? Measures.SizeForm : "an integer from 0")}, or none.");
                 }
 
                 return new Limit(null);

@@ -50,7 +50,7 @@ internal static class TableListCommand
                     )
                     {
                         await terminal.Error.WriteLineAsync(
-                            "'raftctl table copies NAME' counts the rows of a table without a leader."
+                            "'raftctl table copies NAME' counts the rows of a leaderless table."
                         );
                     }
 

@@ -9,7 +9,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class TableReport
 {
-    private const string AlreadyExists = "it is there already: add --or-change to change it";
+    private const string AlreadyExists = "it already exists: add --or-change to change it";
 
     /// <summary>
     /// Reports the result of defining a table. <paramref name="rejectionReason"/> explains a failed precondition.

@@ -39,8 +39,12 @@ internal sealed class ColumnChanges
     internal IEnumerable<string> Describe() =>
         new (string Verb, string[] Names, string Effect)[]
         {
-            ("dropped", _dropped, "their values are left out, and a row that is replaced loses them for good"),
-            ("added", [.. _added.Select(column => column.Name)], "rows keep their values there, or get the defaults"),
+            ("dropped", _dropped, "their values are not restored, and a row that is replaced loses them permanently"),
+            (
+                "added",
+                [.. _added.Select(column => column.Name)],
+                "rows keep their current values in these columns, or get the defaults"
+            ),
             ("changed", _altered, "a row that does not fit them is rejected"),
         }
             .Where(kind => kind.Names.Length > 0)

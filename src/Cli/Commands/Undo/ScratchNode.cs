@@ -64,7 +64,7 @@ internal static class ScratchNode
                     ExitCodes.Unavailable,
                     "partial-backup",
                     $"this partial backup lacks the rows of {table}, so nothing was written",
-                    "Name the directory of the complete backups with --archive."
+                    "Specify the directory of the complete backups with --archive."
                 );
             }
 
@@ -98,7 +98,11 @@ internal static class ScratchNode
                 async node =>
                     await IsReadyAsync(context, node, client, new Uri(http))
                         ? await read(client)
-                        : context.Fail(ExitCodes.Local, "restore", $"the restored node ended with code {node.ExitCode}")
+                        : context.Fail(
+                            ExitCodes.Local,
+                            "restore",
+                            $"the restored node exited with code {node.ExitCode}"
+                        )
             );
         }
         catch (Exception failed) when (failed is Win32Exception or UpRejectedException)

@@ -22,7 +22,9 @@ internal sealed class SplitTransactions(UndoHistory history, ImportPlan plan, st
         var kinds = report.Deleted > MaxDeletes ? UndoHistory.Writes : [];
         if (!kinds.IsEmpty)
         {
-            report.Notes.Add("too many rows were deleted to check the deletes for split transactions");
+            report.Notes.Add(
+                "too many rows were deleted to check whether the undo reverts only part of their transactions"
+            );
         }
 
         // --overwrite also reverts parts of later transactions.
@@ -33,7 +35,9 @@ internal sealed class SplitTransactions(UndoHistory history, ImportPlan plan, st
         }
         catch (RaftClusterException denied) when (denied.Code is "forbidden")
         {
-            report.Notes.Add("the token is limited, so only these rows were checked for split transactions");
+            report.Notes.Add(
+                "the token has limited access, so only these rows were checked for partly reverted transactions"
+            );
             await history.ReadAsync(history.OwnRows with { Kinds = kinds }, history.Start, last, Check);
         }
 

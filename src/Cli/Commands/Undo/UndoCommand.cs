@@ -36,41 +36,43 @@ internal static class UndoCommand
         };
         var overwrite = new Option<bool>("--overwrite")
         {
-            Description = "Also replaces what was changed since. Rows with newer keys always stay.",
+            Description = "Also overwrites rows that were changed later. Rows that were created later are always kept.",
         };
         var leased = new Option<bool>("--with-leased")
         {
-            Description = "Also brings back the rows that had a lease or a ttl: from now on they stay.",
+            Description = "Also restores the rows that had a lease or a TTL, as permanent rows.",
         };
         var indexes = new Option<bool>("--with-indexes")
         {
-            Description = "Also creates the indexes again that were dropped since, while the table stayed.",
+            Description = "Also recreates the indexes that have since been dropped from a table that still exists.",
         };
         var untilRevision = new Option<long?>("--until-revision")
         {
             Description =
-                "The mistake's last revision. Reverts only the changes up to it, column by column, "
-                + "and deletes its inserts.",
+                "The last revision to undo. Reverts only the changes up to it, column by column, and deletes "
+                + "the rows that they inserted.",
             HelpName = "revision",
         };
         var untilTime = new Option<DateTimeOffset?>("--until-time")
         {
-            Description = "The same, with the time at which the mistake had ended.",
+            Description = "Like --until-revision, but with the time of the last change to undo.",
         };
         var yes = new Option<bool>("--yes") { Description = "Writes the rows. Without it, nothing changes." };
         var archive = new Option<string?>("--archive")
         {
-            Description = "Reads the rows from a folder of scheduled backups or s3://BUCKET/PREFIX, not the history.",
+            Description =
+                "Reads the rows from a directory of scheduled backups or s3://BUCKET/PREFIX, not the history.",
             HelpName = "archive",
         };
         var scratch = new Option<string?>("--scratch")
         {
-            Description = "The folder for a whole restore of that archive. Default: the system's temporary folder.",
+            Description =
+                "The directory for a temporary full restore of --archive. Default: the system's temporary directory.",
             HelpName = "folder",
         };
         var command = new Command(
             "undo",
-            "Brings a table or a prefix back as it was at a time, and keeps newer writes.\n\n"
+            "Restores a table or a key prefix to an earlier point in time, and keeps newer writes.\n\n"
                 + "It only shows what it would do, until you add --yes. If it is interrupted, run it again."
         )
         {
@@ -90,12 +92,12 @@ internal static class UndoCommand
         {
             if (result.Given(untilRevision) < 1)
             {
-                result.AddError($"{untilRevision.Name} is a revision, from 1.");
+                result.AddError($"{untilRevision.Name} must be a revision of 1 or more.");
             }
 
             if (result.GetResult(table) is null && result.GetResult(prefix) is null)
             {
-                result.AddError("Name the rows with --table, --prefix or both.");
+                result.AddError("Specify the rows with --table, --prefix or both.");
             }
 
             var (time, revision) = (result.GetResult(ToTime), result.GetResult(ToRevision));
@@ -109,7 +111,7 @@ internal static class UndoCommand
             }
             else if (revision?.Tokens is [var number] && ReadRevision(number.Value) is null)
             {
-                result.AddError($"{ToRevision} is a revision, from 1.");
+                result.AddError($"{ToRevision} must be a revision of 1 or more.");
             }
         });
         command.SetAction(
@@ -205,7 +207,10 @@ internal static class UndoCommand
                     wanted
                 )
                 : time;
-            var note = reached < time ? $"the archive lacks that time, so the rows are those of {reached:u}" : null;
+            var note =
+                reached < time
+                    ? $"the archive does not cover the requested time, so the rows are read as of {reached:u}"
+                    : null;
             return await RestoreAsync(revision, reached, before => run.RunAsync(before, after: null, note));
         }
     }
@@ -227,7 +232,8 @@ internal static class UndoCommand
         if (isReversed)
         {
             throw new ArgumentException(
-                "The mistake ends before it begins: --until-time or --until-revision names the later moment."
+                "The range to undo ends before it begins: --until-time or --until-revision must be later than "
+                    + "--to-time or --to-revision."
             );
         }
     }
@@ -253,7 +259,12 @@ internal static class UndoCommand
         }
         catch (RaftClusterException old) when (old.Code is "compacted")
         {
-            return context.Fail(ExitCodes.Rejected, old.Code, old.Message, "--archive reads the rows from backups.");
+            return context.Fail(
+                ExitCodes.Rejected,
+                old.Code,
+                old.Message,
+                "Use --archive to read the rows from backups."
+            );
         }
     }
 

@@ -67,7 +67,10 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
     {
         if (OtherExpiries > 0)
         {
-            Notes.Add($"{OtherExpiries} rows keep the expiry that the mistake gave them: 'raftctl row touch' moves it");
+            Notes.Add(
+                $"{OtherExpiries} rows keep the expiry that the reverted writes gave them: change it with "
+                    + "'raftctl row touch'"
+            );
         }
 
         var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();

@@ -47,8 +47,8 @@ internal sealed class UndoRun(
         if (now.Definition is { Sites.Count: > 0, Home: null })
         {
             report.Notes.Add(
-                "the table is shared: undo at one site only, or sums count twice. "
-                    + "Writes that have not arrived here may lose"
+                "the table is shared: undo at one site only, or sums count twice. Writes that have not arrived "
+                    + "here yet may be overwritten"
             );
         }
 
@@ -144,8 +144,8 @@ internal sealed class UndoRun(
             return context.Fail(
                 ExitCodes.NotFound,
                 "table-absent",
-                $"there was no table {Table} then",
-                "Name a moment before the mistake."
+                $"the table {Table} did not exist at the requested time or revision",
+                "Specify a time or revision before the change that you want to undo."
             );
         }
 
@@ -154,7 +154,7 @@ internal sealed class UndoRun(
             return context.Fail(
                 ExitCodes.NotFound,
                 "table-absent",
-                $"{Table} was dropped after the mistake",
+                $"{Table} was dropped after the changes that you want to undo",
                 "Undo that drop first."
             );
         }
@@ -167,8 +167,8 @@ internal sealed class UndoRun(
             return context.Fail(
                 ExitCodes.Rejected,
                 "no-history",
-                $"{Table} has no leader, and so no history",
-                "--archive reads its rows from backups, without --until-time or --until-revision."
+                $"{Table} is a leaderless table, and so has no history",
+                "Use --archive to read its rows from backups, without --until-time or --until-revision."
             );
         }
 
@@ -200,7 +200,7 @@ internal sealed class UndoRun(
                     { Leaderless: not null } => "a leaderless table has no conditional writes",
                     { Columns: { } all }
                         when only.Except(all.Select(column => column.Name)).FirstOrDefault() is { } name =>
-                        $"the column '{name}' must exist before the mistake, after it, and now",
+                        $"the column '{name}' must exist before the changes to undo, after them, and now",
                     _ => null,
                 }
             )
@@ -240,7 +240,7 @@ internal sealed class UndoRun(
             else if (present is null)
             {
                 var remedy = index.State is IndexState.Ready ? "--with-indexes" : "'raftctl index create'";
-                report.Notes.Add($"the index {index.Name} does not come back: {remedy} makes it");
+                report.Notes.Add($"the index {index.Name} is not restored: {remedy} creates it");
             }
         }
 
@@ -292,7 +292,7 @@ internal sealed class UndoRun(
                 when (unfit is not (ClusterUnavailableException or OutcomeUnknownException))
             {
                 // A failed build is always an error. But a token that may only write rows can still undo them.
-                report.Notes.Add($"the index {index.Name} does not come back: {RowText.Printable(unfit.Message)}");
+                report.Notes.Add($"the index {index.Name} is not restored: {RowText.Printable(unfit.Message)}");
                 failure ??= isAsked || unfit.Problem is null ? report.Notes[^1] : null;
             }
         }
@@ -316,7 +316,8 @@ internal sealed class UndoRun(
                 where
                     prefix.StartsWith(plan.Prefix, StringComparison.Ordinal)
                     || plan.Prefix.StartsWith(prefix, StringComparison.Ordinal)
-                select $"the subscription {each.Name} sees these writes, and a row that comes back as an insert"
+                select $"the subscription {each.Name} sees these writes, and receives each restored deleted row as "
+                    + "an insert"
             );
         }
         catch (RaftClusterException)
@@ -346,8 +347,8 @@ internal sealed class UndoRun(
     {
         if (definition.Sites is { Count: > 0 } sites)
         {
-            yield return $"it was shared by {string.Join(", ", sites)}, and comes back unshared: "
-                + $"'raftctl table share {Table} --with SITE' shares it";
+            yield return $"it was shared by {string.Join(", ", sites)}, and is restored unshared: 'raftctl table share "
+                + $"{Table} --with SITE' shares it";
         }
     }
 

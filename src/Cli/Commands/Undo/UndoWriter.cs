@@ -95,7 +95,7 @@ internal sealed class UndoWriter(
         )
         {
             _ = _waiting.TryRemove(key, out _);
-            Reject(key, $"the row {UndoReport.Shown(holder)} has its value in the unique index {index}");
+            Reject(key, $"the row {UndoReport.Shown(holder)} already has the same value in the unique index {index}");
         }
     }
 

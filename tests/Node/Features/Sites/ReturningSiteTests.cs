@@ -222,8 +222,8 @@ public sealed class ReturningSiteTests
         await using var us = await StartOnAsync(snapshot, eu);
         Assert.Equal(0, await add.RunAsync("site", "add", "us", us.Self.Url.ToString()));
 
-        Assert.Equal(isLost, remove.Error.Contains("back into them: t", StringComparison.Ordinal));
-        Assert.Equal(isLost, add.Error.Contains("none of their rows: t.", StringComparison.Ordinal));
+        Assert.Equal(isLost, remove.Error.Contains("share them with it again: t", StringComparison.Ordinal));
+        Assert.Equal(isLost, add.Error.Contains("their rows are not replicated: t.", StringComparison.Ordinal));
     }
 
     [Fact, Long]

@@ -149,7 +149,7 @@ public sealed class SharingAgainTests
         await CutAsync(eu, us);
         Assert.Equal((0, ""), await RunAsync(eu, "table unshare t"));
         Assert.Equal(
-            (0, "raftctl: t has lost the merge rules of n (sum): they go only with --conflicts merge"),
+            (0, "raftctl: t has lost the merge rules of n (sum): they apply only with --conflicts merge"),
             await RunAsync(eu, "table share t --with us --conflicts record")
         );
     }

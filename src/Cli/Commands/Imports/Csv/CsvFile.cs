@@ -13,11 +13,11 @@ internal readonly record struct CsvRecord(long Line, string?[] Cells, bool[] IsQ
 /// </summary>
 internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOptions options, CsvWarnings warnings)
 {
-    internal const string NotUtf8 = "is not UTF-8: name the file's encoding, as in --encoding windows-1252";
+    internal const string NotUtf8 = "is not UTF-8: specify the file's encoding, as in --encoding windows-1252";
 
     private const int MaxBytesToHeader = 256 << 10;
     private const string StrayQuote =
-        "it has a quote that encloses no cell: put the cell in quotes, and write each quote in it twice";
+        "it has a quote in the wrong place: put the cell in quotes, and write each quote in it twice";
     private const string EscapesHint =
         "--escapes backslash reads PostgreSQL's text format, and --escapes none keeps backslashes";
 
@@ -90,7 +90,10 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
             }
             catch (Exception wrong) when (wrong is FormatException or NotSupportedException)
             {
-                var why = wrong is FormatException ? wrong.Message : "it has no end within 16 MiB: is a quote open?";
+                var why =
+                    wrong is FormatException
+                        ? wrong.Message
+                        : "it does not end within 16 MiB: check for an unclosed quote";
                 throw new InvalidDataException($"The row on line {line} can't be read: {why}", wrong);
             }
 
@@ -103,7 +106,8 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
     private static InvalidDataException WrongEncoding(DecoderFallbackException wrong) =>
         new(
-            $"--encoding does not fit the file, which has the bytes {Convert.ToHexString(wrong.BytesUnknown ?? [])}",
+            "--encoding does not match the file: can't decode the bytes "
+                + $"{Convert.ToHexString(wrong.BytesUnknown ?? [])}",
             wrong
         );
 
@@ -123,7 +127,9 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
             var text =
                 options.Escapes is CsvEscapes.Backslash
                     ? CsvCell.Unescape(raw)
-                        ?? throw new FormatException($"{Show(raw)} has a backslash that PostgreSQL does not write")
+                        ?? throw new FormatException(
+                            $"{Show(raw)} has a backslash escape that is not valid in PostgreSQL's text format"
+                        )
                     : CsvCell.Unquote(raw, header.Separator) ?? throw new FormatException(StrayQuote);
             var isKey = header.Keys.Contains(at);
             if (!isKey && header.Skipped.Contains(at))
@@ -168,7 +174,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
         if (cells[^1] == headings[^1] && header.Named.All(each => cells[each.Index] == each.Item))
         {
-            warnings.Add(line, string.Join(", ", headings), "It repeats the header, and is read as a row.");
+            warnings.Add(line, string.Join(", ", headings), "This line repeats the header, and is read as a row.");
         }
 
         return new CsvRecord(line, cells, isQuoted, error);

@@ -93,8 +93,8 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             throw new InvalidDataException(
                 key is null || widest is not { Filled: > 0 }
                     ? $"the file has no header{(options.HeaderLine is { } stated ? $" on line {stated}" : "")}"
-                    : $"no header has the column '{key}': --key names the columns with the keys, and --generate-keys "
-                        + $"makes some. Line {widest.Line} has {CsvFile.Show(widest.Text)}"
+                    : $"no header has the column '{key}': specify the key columns with --key, or use "
+                        + $"--generate-keys. Line {widest.Line} has {CsvFile.Show(widest.Text)}"
                         + (widest.IsUtf8 ? "" : $", and {CsvFile.NotUtf8}")
             );
         }
@@ -123,7 +123,8 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             warnings.Add(
                 omitted.Line,
                 omitted.Text,
-                $"All above line {header.Line} is left out: if that is not the header, say --header-line."
+                $"All lines above line {header.Line} are skipped: if that line is not the header, specify "
+                    + "--header-line."
             );
         }
 
@@ -181,19 +182,27 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             {
                 throw new InvalidDataException(
                     $"the header may be line {header.Line}, {CsvFile.Show(header.Text)}, or line {rival.Line}, "
-                        + $"{CsvFile.Show(rival.Text)}: --header-line says which"
+                        + $"{CsvFile.Show(rival.Text)}: choose one with --header-line"
                 );
             }
 
             if (isNamed)
             {
-                warnings.Add(rival.Line, rival.Text, "It is read as a row: if it is the header, say --header-line.");
+                warnings.Add(
+                    rival.Line,
+                    rival.Text,
+                    "This line is read as a row: if it is the header, specify --header-line."
+                );
             }
         }
 
         if (!isNamed && options.HeaderLine is null && header.Headings.Any(CsvNumbers.LooksNumeric))
         {
-            warnings.Add(header.Line, header.Text, "It is read as the header: if it is a row, put a header above it.");
+            warnings.Add(
+                header.Line,
+                header.Text,
+                "This line is read as the header: if it is a row, put a header above it."
+            );
         }
 
         return header.Checked(options);
@@ -221,7 +230,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
         var twice = Named.GroupBy(static each => each.Item).SelectMany(static same => same.Skip(1)).FirstOrDefault();
         return !IsUtf8 ? throw Error(CsvFile.NotUtf8)
             : Skipped.Contains(-1)
-                ? throw Error($"lacks a column of --skip-column {string.Join(", ", options.Skipped)}")
+                ? throw Error($"lacks a column listed in --skip-column {string.Join(", ", options.Skipped)}")
             : twice.Item is { } name
                 ? throw Error(
                     $"has {CsvFile.Show(name)} twice: --skip-column '#{twice.Index + 1}' leaves the second out"

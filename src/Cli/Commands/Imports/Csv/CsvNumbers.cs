@@ -63,10 +63,10 @@ internal sealed partial class CsvNumbers(char separator, DecimalMark? mark)
         mark switch
         {
             null when PointOrCommaNumber().IsMatch(text) || Grouped().IsMatch(text) =>
-                "needs its decimal mark named: say --decimal comma or --decimal point",
-            _ when !text.Any(char.IsDigit) => "is no number: --null names a word for empty cells",
-            DecimalMark.Comma => "is no number such as 1234,5",
-            _ => "is no number such as 1234.5",
+                "has an ambiguous decimal separator: specify --decimal comma or --decimal point",
+            _ when !text.Any(char.IsDigit) => "is not a number: if it means an empty cell, specify it with --null",
+            DecimalMark.Comma => "is not a number such as 1234,5",
+            _ => "is not a number such as 1234.5",
         };
 
     private static string Without(string sign, string text) => text.Replace(sign, "", StringComparison.Ordinal);

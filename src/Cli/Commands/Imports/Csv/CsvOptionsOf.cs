@@ -11,7 +11,7 @@ internal sealed class CsvOptionsOf
     private readonly Option<string?> _key = Of<string?>(
         "--key",
         "column",
-        "the column with the keys, or several, as year,month. '#1' is the first. Default: key."
+        "the key column, or several, such as year,month. '#1' is the first column. Default: key."
     );
     private readonly Option<GeneratedKeys?> _generated = Of<GeneratedKeys?>(
         "--generate-keys",
@@ -44,11 +44,11 @@ internal sealed class CsvOptionsOf
         "name",
         "the encoding, such as windows-1252. Default: UTF-8 or UTF-16."
     );
-    private readonly Option<int?> _header = Of<int?>("--header-line", "line", "the line with the headings.");
+    private readonly Option<int?> _header = Of<int?>("--header-line", "line", "the line number of the header.");
     private readonly Option<string?> _separator = Of<string?>(
         "--separator",
         "sign",
-        "the sign between cells, or 'tab'."
+        "the delimiter character, or 'tab'."
     );
     private readonly Option<CsvEscapes?> _escapes = Of<CsvEscapes?>(
         "--escapes",
@@ -58,7 +58,7 @@ internal sealed class CsvOptionsOf
     private readonly Option<CsvGuard?> _guard = Of<CsvGuard?>(
         "--guard",
         "formulas|all|none",
-        "the text before which an export has put an apostrophe. Default: formulas."
+        "which cells the export escaped with a leading apostrophe, which the import removes. Default: formulas."
     );
     private readonly Option<string[]> _nulls = Of<string[]>(
         "--null",
@@ -90,10 +90,10 @@ internal sealed class CsvOptionsOf
         {
             bool Has(Option option) => result.GetResult(option) is { Implicit: false };
             var error =
-                Has(_key) && Has(_generated) ? "--key and --generate-keys exclude each other."
+                Has(_key) && Has(_generated) ? "--key and --generate-keys can't be used together."
                 : Has(_columns) && !Has(_create) ? "--column requires --create."
                 : Has(_order) && !Has(_zone) ? "--date-order requires --time-zone."
-                : result.Given(_header) < 1 ? "--header-line counts from 1."
+                : result.Given(_header) < 1 ? "--header-line must be 1 or more."
                 : null;
             if (error is not null)
             {
@@ -147,7 +147,7 @@ internal sealed class CsvOptionsOf
                 null => null,
                 "TAB" or "\\T" or "\t" => '\t',
                 [>= ' ' and <= '~' and not ('"' or '#') and var sign] when !char.IsAsciiLetterOrDigit(sign) => sign,
-                _ => throw new ArgumentException("--separator takes one sign, such as ';', or 'tab'."),
+                _ => throw new ArgumentException("--separator must be one character, such as ';', or 'tab'."),
             },
             Escapes = parsed.GetValue(_escapes),
             Guard = parsed.GetValue(_guard),
@@ -196,6 +196,6 @@ internal sealed class CsvOptionsOf
             ? TimeZoneInfo.CreateCustomTimeZone(name, time.Offset, name, name)
         : TimeZoneInfo.TryFindSystemTimeZoneById(name, out var zone) ? zone
         : throw new ArgumentException(
-            $"This machine knows no time zone '{name}': --time-zone takes UTC, +01:00 or Europe/Oslo."
+            $"Unknown time zone '{name}': --time-zone takes a value such as UTC, +01:00 or Europe/Oslo."
         );
 }

@@ -120,7 +120,7 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
             warnings.Add(
                 grouped.Line,
                 grouped.Text,
-                $"{name} becomes a number, and loses its separators: --column '{name}:string' keeps them."
+                $"{name} becomes a number column, and loses its separators: --column '{name}:string' keeps them."
             );
         }
         else if (_numericLead > 0 && _firstNonNumber is { } odd && !odd.Text.All(char.IsAsciiDigit))
@@ -131,7 +131,7 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
             warnings.Add(
                 odd.Line,
                 odd.Text,
-                $"So {name} becomes a string, and compares as text: for a number, {advice}."
+                $"Therefore the column {name} becomes a string, and compares as text: for a number, {advice}."
             );
         }
 

@@ -37,8 +37,8 @@ internal sealed class CsvReader(
         if (options.Generated is GeneratedKeys.Number && await mayLoseValues())
         {
             throw new InvalidDataException(
-                "the table has rows, which rows with the same numbers would overwrite: --replace allows that, and "
-                    + "--generate-keys uuid adds to them"
+                "the table has rows, and the generated row numbers could overwrite them: use --replace to "
+                    + "allow that, or --generate-keys uuid to add new rows"
             );
         }
 
@@ -88,7 +88,8 @@ internal sealed class CsvReader(
                     warnings.Add(
                         line,
                         cells[at]!,
-                        $"{column.Name} is a number, so it loses leading zeros: a string keeps them."
+                        $"{column.Name} is a number column, so it loses leading zeros: use a string column to "
+                            + "keep them."
                     );
                 }
             }
@@ -101,7 +102,9 @@ internal sealed class CsvReader(
             var key = keys.Next(cells);
             var repeats = error is null && key.Length > 0 && keys.Repeats(key);
             error ??=
-                repeats && options.HasUniqueKeys ? "an earlier row has its key: --key takes several columns" : null;
+                repeats && options.HasUniqueKeys
+                    ? "an earlier row has the same key: for a composite key, list several columns in --key"
+                    : null;
             yield return new ImportedRow(line, key, value)
             {
                 IsObject = true,

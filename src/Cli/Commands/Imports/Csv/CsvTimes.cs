@@ -26,7 +26,7 @@ internal static partial class CsvTimes
         stored = text;
         if ((parts["utc"].Success ? TimeZoneInfo.Utc : options.Zone) is not { } zone)
         {
-            return "has no offset: say --time-zone UTC, or a zone such as Europe/Oslo";
+            return "has no UTC offset: specify --time-zone UTC, or a zone such as Europe/Oslo";
         }
 
         if (parts["year"].Length < 4)
@@ -37,7 +37,7 @@ internal static partial class CsvTimes
         var endsWithYear = parts["year"].Index > 0;
         if (endsWithYear && options.DateOrder is null)
         {
-            return "may begin with its day or its month: say --date-order dmy or --date-order mdy";
+            return "may begin with its day or its month: specify --date-order dmy or --date-order mdy";
         }
 
         int Number(string name) =>
@@ -77,7 +77,8 @@ internal static partial class CsvTimes
                 out stored
             ),
             var offsets =>
-                $"the clocks of {zone.Id} {(offsets.Count == 0 ? "skip" : "show twice")}: write it with its offset",
+                $"{(offsets.Count == 0 ? "does not exist" : "occurs twice")} in {zone.Id} because of a clock "
+                    + "change: write it with its UTC offset",
         };
     }
 

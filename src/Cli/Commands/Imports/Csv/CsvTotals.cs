@@ -9,7 +9,8 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed partial class CsvTotals(CsvHeader header, CsvOptions options, CsvWarnings warnings)
 {
-    private const string Doubt = "It looks like a row of totals, and is read as a row: remove it if it is not data.";
+    private const string Doubt =
+        "This line looks like a row of totals, and is read as a row: remove it if it is not data.";
     private const double Rounding = 0.005;
 
     private readonly CsvNumbers _numbers = new(header.Separator, options.Mark);

@@ -48,8 +48,8 @@ internal sealed class CsvValues(char separator, CsvOptions options)
                 ? (number, "")
                 : (null, _numbers.WhyNone(cell.Trim())),
             ColumnType.Boolean => (BooleanOf(cell.Trim()), "is neither true nor false"),
-            ColumnType.Object => (KindOf(cell) is JsonTokenType.StartObject ? cell : null, "is no JSON object"),
-            ColumnType.Array => (KindOf(cell) is JsonTokenType.StartArray ? cell : null, "is no JSON array"),
+            ColumnType.Object => (KindOf(cell) is JsonTokenType.StartObject ? cell : null, "is not a JSON object"),
+            ColumnType.Array => (KindOf(cell) is JsonTokenType.StartArray ? cell : null, "is not a JSON array"),
             _ => (KindOf(cell) is JsonTokenType.None ? null : cell, "is not JSON"),
         };
         if (json is null)

@@ -23,8 +23,8 @@ internal sealed class EtcdException(
             return new(
                 ExitCodes.Unavailable,
                 "distrusted",
-                $"{server} shows a certificate that is not trusted: {failed.Status.Detail}",
-                "ETCDCTL_CACERT names the file of the CA that signed it.",
+                $"{server} presented a certificate that is not trusted: {failed.Status.Detail}",
+                "Set ETCDCTL_CACERT to the file of the CA that signed it.",
                 failed
             );
         }

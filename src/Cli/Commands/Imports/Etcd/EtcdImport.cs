@@ -106,7 +106,7 @@ internal sealed class EtcdImport
                 throw new EtcdException(
                     ExitCodes.Usage,
                     "same-cluster",
-                    "--from-etcd names the cluster itself that it is to be copied to"
+                    "--from-etcd points to the target cluster itself: specify the etcd cluster to copy from"
                 );
             }
 
@@ -262,7 +262,7 @@ internal sealed class EtcdImport
             "not-equal",
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"etcd is {etcdRevision - _transfer.Reached} revisions ahead, so both are not equal"
+                $"etcd is {etcdRevision - _transfer.Reached} revisions ahead, so the copy is incomplete"
             ),
             "Programs that still write to etcd must stop first. Run the command again to resume."
         );
@@ -285,7 +285,9 @@ internal sealed class EtcdImport
     {
         if (_leases.Lost != lostLeasesAtStart)
         {
-            throw new ResyncRequiredException("a lease ended here that its client keeps alive in etcd");
+            throw new ResyncRequiredException(
+                "a lease ended in this cluster while its client still keeps it alive in etcd"
+            );
         }
 
         // A write with an unknown outcome may have been applied late, over a newer one. Compare again, but only once it
@@ -314,11 +316,15 @@ internal sealed class EtcdImport
 
         var why = string.Create(
             CultureInfo.InvariantCulture,
-            $"there are {inTarget} rows here, " + $"and {inSource} in etcd"
+            $"there are {inTarget} rows in this cluster, and {inSource} in etcd"
         );
         throw ++_countMismatches < MaxCountMismatches
             ? new ResyncRequiredException(why)
-            : new EtcdException(ExitCodes.Rejected, "others-write", $"{why}: is another client already writing here?");
+            : new EtcdException(
+                ExitCodes.Rejected,
+                "others-write",
+                $"{why}: is another client already writing to this cluster?"
+            );
     }
 
     private void Reject(ByteString key, string why)
@@ -329,7 +335,7 @@ internal sealed class EtcdImport
                 ExitCodes.Rejected,
                 "refused",
                 $"the row '{RowText.Escaped(key.ToStringUtf8())}' can't be written: {why}",
-                "--skip-refused names such rows, and continues without them."
+                "Add --skip-refused to report such rows and continue without them."
             );
         }
 

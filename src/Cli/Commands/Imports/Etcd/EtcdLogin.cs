@@ -105,7 +105,10 @@ internal sealed record EtcdLogin
         }
         catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
         {
-            throw new IOException($"{settingNames} name no certificate with its key: {wrong.Message}", wrong);
+            throw new IOException(
+                $"{settingNames} must specify a valid certificate and its key: {wrong.Message}",
+                wrong
+            );
         }
     }
 }

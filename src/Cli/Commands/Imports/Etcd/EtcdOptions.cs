@@ -21,15 +21,17 @@ internal sealed class EtcdOptions
         new("--others")
         {
             Description =
-                "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: "
-                + "exit if there is one.",
+                "With --from-etcd: whether to keep or delete rows in this cluster that etcd does not have. "
+                + "Default: exit if there is one.",
             HelpName = "keep|delete",
         };
 
     internal Option<bool> UntilEqual { get; } =
         new("--until-equal")
         {
-            Description = "With --from-etcd: exits as soon as both are equal. Default: keep following changes.",
+            Description =
+                "With --from-etcd: exits as soon as the copy has caught up with etcd. Default: keep following "
+                + "changes.",
         };
 
     /// <summary>Validates the command line. Returns the error, or null.</summary>
@@ -44,17 +46,17 @@ internal sealed class EtcdOptions
         {
             if (!hasFile)
             {
-                return "The file is missing; '-' is standard input, and --from-etcd takes a running etcd.";
+                return "Specify a file to import, '-' for standard input, or --from-etcd to copy a running etcd.";
             }
 
             if (result.GetResult(Others) is { Implicit: false })
             {
-                return "--others goes with --from-etcd.";
+                return "--others requires --from-etcd.";
             }
 
             if (result.GetResult(UntilEqual) is { Implicit: false })
             {
-                return "--until-equal goes with --from-etcd.";
+                return "--until-equal requires --from-etcd.";
             }
 
             return null;
@@ -64,18 +66,18 @@ internal sealed class EtcdOptions
         {
             if (result.GetResult(option) is { Implicit: false })
             {
-                return $"{option.Name} is for files, and does not go with --from-etcd.";
+                return $"{option.Name} applies only to files, and can't be used with --from-etcd.";
             }
         }
 
         if (hasFile)
         {
-            return "Either a file is imported or --from-etcd.";
+            return "Specify either a file or --from-etcd, not both.";
         }
 
         if (from is { Tokens: [var urls] } && EndpointsOf(urls.Value) is null)
         {
-            return $"--from-etcd: '{urls.Value}' is no list of addresses; write http://host:port.";
+            return $"--from-etcd: '{urls.Value}' is not a list of addresses; write http://host:port.";
         }
 
         return null;

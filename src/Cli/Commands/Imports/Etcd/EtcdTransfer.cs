@@ -229,9 +229,9 @@ internal sealed class EtcdTransfer(
             throw new EtcdException(
                 ExitCodes.Rejected,
                 "other-rows",
-                $"there is a row '{RowText.Escaped(row.Key.ToStringUtf8())}' here that etcd does not have",
-                "With '--others delete' such rows are deleted: an interrupted import leaves some. "
-                    + "With '--others keep' they stay."
+                $"there is a row '{RowText.Escaped(row.Key.ToStringUtf8())}' in this cluster that etcd does not have",
+                "Use '--others delete' to delete such rows, which an interrupted import can leave behind, or "
+                    + "'--others keep' to keep them."
             );
         }
 

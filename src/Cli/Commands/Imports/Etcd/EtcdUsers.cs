@@ -68,7 +68,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         {
             _rolesMatchingEtcd.Remove(role);
             ReportOnce(
-                $"The role '{RowText.Escaped(role)}' stays as it is: it has permissions here that it lacks in etcd."
+                $"The role '{RowText.Escaped(role)}' was not changed: it has permissions in this cluster that "
+                    + "it lacks in etcd."
             );
             return;
         }
@@ -95,9 +96,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         if (await AddAsync((auth, options) => auth.UserAddAsync(newUser, options), stop))
         {
             ReportOnce(
-                $"The user '{displayName}' is here without a password, which etcd does not reveal: "
-                    + $"'etcdctl user passwd "
-                    + $"{displayName}' sets it."
+                $"The user '{displayName}' was copied without a password, because etcd does not export "
+                    + $"passwords: 'etcdctl user passwd {displayName}' sets it."
             );
         }
 
@@ -108,7 +108,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         if (!inTarget.Except(inSource).All(IsExpected))
         {
             ReportOnce(
-                $"The user '{displayName}' stays as it is: a token of that name has roles here that it lacks in etcd."
+                $"The user '{displayName}' was not changed: a token of that name has roles in this cluster that "
+                    + "it lacks in etcd."
             );
             return;
         }
