@@ -135,7 +135,7 @@ internal sealed class CommandContext(
         }
         catch (OperationCanceledException stopped)
         {
-            throw new InputStoppedException("the files of its token and CAs", stopped);
+            throw new InputStoppedException("the token and CA files", stopped);
         }
     }
 

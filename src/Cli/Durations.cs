@@ -28,11 +28,11 @@ internal static class Durations
         var text = result.Tokens.Count == 1 ? result.Tokens[0].Value : "";
         if (!TryParse(text, out var duration))
         {
-            result.AddError($"'{text}' is not a time; write {Measures.TimeForm}.");
+            result.AddError($"'{text}' is not a duration; use {Measures.TimeForm}.");
         }
         else if (duration > maxDuration)
         {
-            result.AddError($"'{text}' is too long; it is at most {Measures.Format(maxDuration)}.");
+            result.AddError($"'{text}' is too long; the maximum is {Measures.Format(maxDuration)}.");
         }
 
         return duration;

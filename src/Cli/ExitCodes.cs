@@ -59,8 +59,11 @@ public static class ExitCodes
     [
         (Ok, "done"),
         (NotFound, "there is no such row, table, lease or lock, or the lock is not held"),
-        (Usage, "the command line is wrong"),
-        (PreconditionFailed, "the precondition or the fence does not hold, and nothing changed (txn: 'else' was done)"),
+        (Usage, "the command line is invalid"),
+        (
+            PreconditionFailed,
+            "the precondition failed or the lock's fence is stale; nothing changed (txn: the 'else' branch ran)"
+        ),
         (
             Unavailable,
             "no node could be reached, there is no leader, or a rate limit outlasted the timeout; nothing changed"
@@ -70,17 +73,17 @@ public static class ExitCodes
             "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"
         ),
         (Rejected, "the cluster rejected the request"),
-        (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
+        (Local, "a local error occurred with a file, a directory or a port, or a node did not start"),
         (
             ReplicasDiffer,
-            "nodes at the same revision hold different data, replicas, sites or indexes differ, "
-                + "or sites were not wholly compared"
+            "data differs between nodes at the same revision, or between replicas, sites "
+                + "or indexes; or a comparison of sites was incomplete"
         ),
         (NotOnEveryDisk, "the write is applied, but not on every voter's disk yet (--durability all)"),
-        (Internal, "raftctl itself failed"),
+        (Internal, "raftctl had an internal error"),
         (NotAcquired, "another owner holds the lock, and the wait timed out"),
         (LockLost, "the lock or the leadership was lost while the command ran, and the command was stopped"),
         (CommandNotStarted, "the command to run under the lock can't be started"),
-        (Interrupted, "raftctl was interrupted; a write under way may or may not have been applied"),
+        (Interrupted, "raftctl was interrupted; a write in progress may or may not have been applied"),
     ];
 }

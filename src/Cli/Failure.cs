@@ -24,14 +24,15 @@ internal sealed record Failure(
                 ExitCodes.Interrupted,
                 "interrupted",
                 "interrupted",
-                "A write that was under way may have been applied.",
+                "A write that was in progress may have been applied.",
                 Outcome.Unknown
             ),
             OutcomeUnknownException unknown => new(
                 ExitCodes.OutcomeUnknown,
                 unknown.Code ?? "outcome-unknown",
                 unknown.Message,
-                "Read the row before writing again. In a table with a leader, --if-match or --if-none-match does that.",
+                "Read the row before writing again. In a table with a leader, "
+                    + "--if-match or --if-none-match makes a retry safe.",
                 Outcome.Unknown
             )
             {
@@ -41,7 +42,7 @@ internal sealed record Failure(
                 ExitCodes.NotAcquired,
                 "held",
                 FirstLine(held.Message),
-                "'--wait 1m' waits for it."
+                "Use '--wait 1m' to wait for the lock."
             ),
             FencedException fenced => new(
                 ExitCodes.PreconditionFailed,
@@ -79,7 +80,7 @@ internal sealed record Failure(
                 ExitCodes.NotOnEveryDisk,
                 moved.Code!,
                 moved.Message,
-                "Read the rows for the results.",
+                "The write was applied. Read the rows to see its results.",
                 moved.Outcome
             ),
             RaftClusterException { Code: "durability-timeout", Outcome: Outcome.Applied } late => new(
@@ -89,8 +90,8 @@ internal sealed record Failure(
                 // The row's home site has applied the write, and it has not been replicated here yet.
                 late.Message.Contains("at the site", StringComparison.Ordinal)
                     ? "Don't write it again; 'raftctl site list' shows how far this site lags."
-                    : "It is applied, and on the disks of a majority; "
-                        + "'raftctl status' shows which voter lags, or is away.",
+                    : "The write is applied, and on the disks of a majority; 'raftctl "
+                        + "status' shows which voter lags or is down.",
                 late.Outcome
             ),
             RaftClusterException { Problem: { Status: 400, Field: "Raft-Session" } } ended => new(
@@ -154,11 +155,11 @@ internal sealed record Failure(
                 // .NET distinguishes this case only by its message.
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("corrupted frame", StringComparison.Ordinal):
-                    return $"That port speaks no TLS. If the nodes have no certificates, "
-                        + $"{addresses} begin with http://.";
+                    return "That port does not use TLS. If the nodes have no certificates, "
+                        + $"{addresses} must begin with http://.";
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("does not name", StringComparison.Ordinal):
-                    return $"{addresses} must have an address that the node's certificate names.";
+                    return $"{addresses} must use a host name or IP address that is listed in the node's certificate.";
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("has expired", StringComparison.Ordinal):
                     return message.Contains("is of a CA", StringComparison.Ordinal)
@@ -168,11 +169,11 @@ internal sealed record Failure(
                     when message.Contains("is not valid before", StringComparison.Ordinal):
                     return "Check the clocks of this machine and of the one that issued the certificate.";
                 case System.Security.Authentication.AuthenticationException:
-                    return $"{authorities} names the file of the CA that signs the nodes' certificates.";
+                    return $"Set {authorities} to the file of the CA that signs the nodes' certificates.";
                 case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded }
                     when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
-                    return $"That port speaks no plain HTTP; it may be a node's --peer port. "
-                        + $"If the nodes have certificates, {addresses} begin with https://.";
+                    return "That port does not serve plain HTTP; it may be a node's --peer port. If the nodes "
+                        + $"have certificates, {addresses} must begin with https://.";
             }
         }
 
@@ -186,14 +187,15 @@ internal sealed record Failure(
             { Code: "rate-limited" } => "The caller has reached its limit. Try again later or with a longer --timeout; "
                 + "'raftctl token set' changes a token's limits.",
             { Code: "backup-failed" } => "'raftctl doctor' checks the disks and replicas that a backup needs.",
-            { Code: "index-not-ready" } => "'raftctl index list' shows how far its build is.",
+            { Code: "index-not-ready" } => "'raftctl index list' shows the progress of the index build.",
             { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
             { Code: "not-caught-up", Detail: { } detail }
                 when detail.Contains("at the site", StringComparison.Ordinal) =>
-                "The session waits for another site; 'raftctl site list' shows the links.",
+                "The session has seen writes that have not arrived from another site "
+                    + "yet; 'raftctl site list' shows the links.",
             // Without the code rate-limited, the response is from something else, such as a proxy.
             { Status: 429 } => "There are too many requests. Try again later or with a longer --timeout.",
-            _ => "A majority of the nodes must run; 'raftctl status' shows which do.",
+            _ => "A majority of the nodes must be running; 'raftctl status' shows which are.",
         };
 
     /// <summary>Returns advice for when no node could be reached.</summary>
@@ -203,7 +205,7 @@ internal sealed record Failure(
         {
             if (cause is TimeoutException)
             {
-                return "A longer --timeout may do; 'raftctl status' shows how the nodes are.";
+                return "A longer --timeout may help; 'raftctl status' shows the state of the nodes.";
             }
         }
 
@@ -223,8 +225,8 @@ internal sealed record Failure(
             {
                 Key = key,
                 Hint =
-                    $"The same command with --idempotency-key {key} is safe: it happens once. "
-                    + "In a leaderless table, or if it may reach another site, read the row first.",
+                    $"The same command with --idempotency-key {key} is safe to retry: the write is applied only "
+                    + "once. In a leaderless table, or if the retry may reach another site, read the row first.",
             };
 
     /// <summary>Whether a node has rejected a retry, which a new command would send as a first attempt.</summary>

@@ -46,7 +46,9 @@ internal sealed class GlobalOptions
     internal Option<string?> Certificate { get; } =
         new("--cert")
         {
-            Description = "The file with your certificate (PEM), if the nodes know clients by one. Default: RAFT_CERT.",
+            Description =
+                "The file with your client certificate (PEM), if the nodes authenticate "
+                + "clients by certificate. Default: RAFT_CERT.",
             HelpName = "file",
             Recursive = true,
         };
@@ -54,7 +56,9 @@ internal sealed class GlobalOptions
     internal Option<string?> Key { get; } =
         new("--cert-key")
         {
-            Description = "The file with its key (PEM). Default: RAFT_CERT_KEY, or the file of the certificate.",
+            Description =
+                "The file with the client certificate's private key (PEM). Default: "
+                + "RAFT_CERT_KEY, or the certificate file.",
             HelpName = "file",
             Recursive = true,
         };
@@ -63,7 +67,8 @@ internal sealed class GlobalOptions
         new("--session-file")
         {
             Description =
-                "The file that keeps a session between commands, also across sites. Default: RAFT_SESSION_FILE.",
+                "The file that stores the session token between commands, so that they read their "
+                + "own writes, also across sites. Default: RAFT_SESSION_FILE.",
             HelpName = "file",
             Recursive = true,
         };
@@ -71,13 +76,17 @@ internal sealed class GlobalOptions
     internal Option<string?> ReadFrom { get; } =
         new("--read-from")
         {
-            Description = "The nodes that serve rows and changes: leader, nearest or listed. Default: RAFT_READ_FROM.",
+            Description = "Which nodes serve reads and watches: leader, nearest or listed. Default: RAFT_READ_FROM.",
             HelpName = "nodes",
             Recursive = true,
         };
 
     internal Option<bool> HedgeWrites { get; } =
-        new("--hedge-writes") { Description = "Resends a late write through a load balancer.", Recursive = true };
+        new("--hedge-writes")
+        {
+            Description = "Behind a load balancer, sends a write again if its response is slow.",
+            Recursive = true,
+        };
 
     internal Option<bool> Json { get; } =
         new("--json") { Description = "Prints JSON, for programs.", Recursive = true };
@@ -85,7 +94,7 @@ internal sealed class GlobalOptions
     internal Option<TimeSpan> Timeout { get; } =
         new("--timeout")
         {
-            Description = "How long to try, as 500ms, 10s or 1m.",
+            Description = "How long to keep trying, such as 500ms, 10s or 1m.",
             HelpName = "time",
             Recursive = true,
             CustomParser = Durations.Parse,
@@ -125,7 +134,7 @@ internal sealed class GlobalOptions
 
         if (endpoints.Count == 0)
         {
-            terminal.Error.WriteLine("raftctl: --endpoints names no node; write http://host:port.");
+            terminal.Error.WriteLine("raftctl: --endpoints must list at least one node, such as http://host:port.");
             return null;
         }
 
@@ -162,8 +171,8 @@ internal sealed class GlobalOptions
             HedgeWrites = parsed.GetValue(HedgeWrites),
             OnStateVersionRaised = version =>
                 terminal.Error.WriteLine(
-                    $"warning: the cluster's state version has risen to {version}. "
-                        + "No node can be rolled back to a release that lacks it."
+                    $"warning: the cluster's state version has risen to {version}. No node can be "
+                        + "rolled back to a release that does not support it."
                 ),
             ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM"))?.ToLowerInvariant() switch
             {
@@ -172,7 +181,7 @@ internal sealed class GlobalOptions
                 "nearest" => Client.ReadFrom.Nearest,
                 "listed" => Client.ReadFrom.Listed,
                 var other => throw new ArgumentException(
-                    $"--read-from (RAFT_READ_FROM) is leader, nearest or listed, not '{other}'."
+                    $"--read-from (RAFT_READ_FROM) must be leader, nearest or listed, not '{other}'."
                 ),
             },
         };
@@ -228,7 +237,7 @@ internal sealed class GlobalOptions
     /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
     private static string ReadToken(string file, Terminal terminal) =>
         Token(file, TokenLines.Of(TextFile.Read(file)).FirstOrDefault().Text, terminal)
-        ?? throw new IOException($"{file} holds no token.");
+        ?? throw new IOException($"{file} contains no token.");
 
     /// <summary>
     /// Validates a token, and trims the line breaks and byte-order marks that files and shells leave around it.
@@ -240,7 +249,9 @@ internal sealed class GlobalOptions
         if (token is ['"', .., '"'] or ['\'', .., '\''])
         {
             // Docker's env files keep the quotes, whereas shells remove them.
-            terminal.Error.WriteLine($"raftctl: the token of {source} stands in quotes, which count as a part of it.");
+            terminal.Error.WriteLine(
+                $"raftctl: the token in {source} is enclosed in quotes, which are treated as part of the token."
+            );
         }
 
         if (string.IsNullOrEmpty(token))
@@ -251,7 +262,7 @@ internal sealed class GlobalOptions
         if (token.AsSpan().ContainsAnyExceptInRange('!', '~'))
         {
             throw new ArgumentException(
-                $"{source} holds no token: one is of printable ASCII characters, without spaces and line ends in it."
+                $"{source} contains no valid token: a token must be printable ASCII, without spaces or line breaks."
             );
         }
 
@@ -266,8 +277,7 @@ internal sealed class GlobalOptions
         if (read.Certificates.Count == 0)
         {
             throw new IOException(
-                $"{file} holds no certificate that can be "
-                    + $"read{(read.Unreadable is [var error, ..] ? $": {error}" : "")}."
+                $"{file} contains no readable certificate{(read.Unreadable is [var error, ..] ? $": {error}" : "")}."
             );
         }
 

@@ -53,7 +53,7 @@ internal static class Raftctl
     internal static RootCommand Root(Terminal terminal, bool completes = false)
     {
         var globals = new GlobalOptions();
-        var root = new RootCommand("Runs and talks to a RaftCluster.")
+        var root = new RootCommand("Runs and manages a RaftCluster, and reads and writes its data.")
         {
             globals.Endpoints,
             globals.TokenFile,
@@ -161,8 +161,8 @@ internal static class Raftctl
         if (WildcardPrefixOf(parsed) is { } pattern)
         {
             await terminal.Error.WriteLineAsync(
-                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. "
-                    + $"'{pattern}' means keys that have a * there."
+                "raftctl: --prefix is a key prefix, not a pattern: write "
+                    + $"'{pattern.TrimEnd('*')}'. '{pattern}' matches only keys with a literal *."
             );
         }
     }

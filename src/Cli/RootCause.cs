@@ -14,7 +14,7 @@ internal static class RootCause
         {
             TimeoutException or OperationCanceledException => "it did not respond in time",
             AuthenticationException { Message: var text }
-                when text.Contains("corrupted frame", StringComparison.Ordinal) => "that port speaks no TLS",
+                when text.Contains("corrupted frame", StringComparison.Ordinal) => "that port does not use TLS",
             { InnerException: { } inner } => Of(inner),
             _ => failure.Message,
         };

@@ -32,7 +32,7 @@ internal sealed class SessionFile : IDisposable
             && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_');
         if (text.Length > 0 && !isToken)
         {
-            throw new IOException($"{path} holds no session token. Name a new file, or empty this one.");
+            throw new IOException($"{path} contains no valid session token. Specify a new file, or empty this one.");
         }
 
         client.SessionToken = text;

@@ -24,7 +24,7 @@ public readonly record struct Fence(string Lock, long Number)
     public static Fence Parse(string text) =>
         TryParse(text, out var fence)
             ? fence
-            : throw new FormatException($"'{text}' is not a fence; it is written name;N, with N from 1.");
+            : throw new FormatException($"'{text}' is not a fence; the format is name;N, where N is at least 1.");
 
     /// <summary>
     /// Tries to parse <c>name;N</c>. In the name, <c>, ; %</c> and characters not allowed in a header are

@@ -63,7 +63,10 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
     /// <exception cref="ArgumentException">The time is neither UTC nor local.</exception>
     public static Filter Time(string column, Comparison comparison, DateTime value) =>
         value.Kind is DateTimeKind.Unspecified
-            ? throw new ArgumentException("The time may mean any zone: make its Kind Utc or Local.", nameof(value))
+            ? throw new ArgumentException(
+                "The DateTime has no time zone: its Kind must be Utc or Local.",
+                nameof(value)
+            )
             : Time(column, comparison, new DateTimeOffset(value.ToUniversalTime()));
 
     /// <summary>Creates a filter that compares a column with a number.</summary>
@@ -86,7 +89,7 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
             && WireNames.ComparisonOf(op) is { } comparison
             ? new Filter(column, comparison, value)
             : throw new FormatException(
-                $"'{text}' is no filter; it is written column:op:value, with op one of eq, ne, lt, le, gt, ge."
+                $"'{text}' is not a filter; the format is column:op:value, with op one of eq, ne, lt, le, gt, ge."
             );
     }
 

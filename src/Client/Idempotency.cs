@@ -37,14 +37,14 @@ public readonly record struct Idempotency
         if (key.Length > LongestKey)
         {
             throw new ArgumentException(
-                $"An idempotency key has at most {LongestKey} characters: this one has {key.Length}.",
+                $"An idempotency key must have at most {LongestKey} characters: this one has {key.Length}.",
                 nameof(key)
             );
         }
 
         return key.AsSpan().ContainsAnyExceptInRange('!', '~')
             ? throw new ArgumentException(
-                "An idempotency key is of printable ASCII characters without spaces.",
+                "An idempotency key must consist of printable ASCII characters without spaces.",
                 nameof(key)
             )
             : new Idempotency(key, off: false);

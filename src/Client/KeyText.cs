@@ -74,7 +74,11 @@ public static class KeyText
             }
             catch (EncoderFallbackException half)
             {
-                throw new ArgumentException("A key is text: this one has half a surrogate pair.", nameof(key), half);
+                throw new ArgumentException(
+                    "A key must be valid Unicode: this one has half a surrogate pair.",
+                    nameof(key),
+                    half
+                );
             }
 
             if (plain < rest.Length)

@@ -78,7 +78,7 @@ public partial class RaftClusterClient
             var what = failed switch
             {
                 not OperationCanceledException => AttemptSender.Reason(failed),
-                _ when hasStarted => "it fell silent",
+                _ when hasStarted => "the node stopped responding",
                 _ => "it did not start in time",
             };
             throw new ClusterUnavailableException(

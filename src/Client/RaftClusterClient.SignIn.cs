@@ -20,7 +20,7 @@ public partial class RaftClusterClient
     {
         var valid =
             HeaderText.OrNone(token, "The token")
-            ?? throw new ArgumentException("A view needs its user's token.", nameof(token));
+            ?? throw new ArgumentException("A token is required to act as a user.", nameof(token));
         return new RaftClusterClient(Options.WithOnlyToken(valid), this, session ?? new ClientSession());
     }
 

@@ -387,13 +387,16 @@ public partial class RaftClusterClient : IDisposable
         {
             if (!endpoint.IsAbsoluteUri || endpoint.Scheme is not ("http" or "https"))
             {
-                throw new ArgumentException($"An endpoint is an http or https address: {endpoint}", nameof(options));
+                throw new ArgumentException(
+                    $"An endpoint must be an http or https address: {endpoint}",
+                    nameof(options)
+                );
             }
         }
 
         if (options.ReadFrom is { } from && !Enum.IsDefined(from))
         {
-            throw new ArgumentException($"ReadFrom is Leader, Nearest or Listed, not {from}.", nameof(options));
+            throw new ArgumentException($"ReadFrom must be Leader, Nearest or Listed, not {from}.", nameof(options));
         }
 
         // Validate the token up front: a line break in it would truncate requests.
@@ -403,7 +406,7 @@ public partial class RaftClusterClient : IDisposable
         };
         if (Timeouts.Of(options.SilenceTimeout) <= TimeSpan.Zero)
         {
-            throw new ArgumentException("SilenceTimeout is a time above zero.", nameof(options));
+            throw new ArgumentException("SilenceTimeout must be greater than zero.", nameof(options));
         }
 
         return options;

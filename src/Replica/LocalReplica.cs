@@ -86,7 +86,7 @@ public sealed class LocalReplica : IAsyncDisposable
         var all = changes.Where(static change => !change.IsEmpty).ToList();
         if (all.DistinctBy(static change => (change.Table, change.Key)).Count() < all.Count)
         {
-            throw new ArgumentException("A write names each row once.", nameof(changes));
+            throw new ArgumentException("A write must not change the same row twice.", nameof(changes));
         }
 
         if (all.Count > 0)
@@ -152,7 +152,8 @@ public sealed class LocalReplica : IAsyncDisposable
         if (rows is not { Length: <= Outbox.MaxWriteLength })
         {
             throw new ArgumentException(
-                "A write has at most 1,000 rows and 4 MiB, bases included. Nothing was stored.",
+                "A write must not exceed 1,000 rows or 4 MiB, including the earlier values "
+                    + "that its changes are based on. Nothing was stored.",
                 nameof(changes)
             );
         }

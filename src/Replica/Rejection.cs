@@ -23,8 +23,8 @@ internal sealed record Rejection(string Code, string? Detail, ReplicaKey? Row, I
     public static Rejection Uncertain { get; } =
         new(
             OutOfStepCode,
-            "the cluster may have this write: it was restored, is another site or has forgotten the device, or the "
-                + "device's file was copied",
+            "this write may already have been applied: the cluster was restored, is another site "
+                + "or has forgotten the device, or the device's file was copied",
             Row: null,
             Columns: []
         );

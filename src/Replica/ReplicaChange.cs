@@ -52,7 +52,10 @@ public sealed class ReplicaChange
         ArgumentException.ThrowIfNullOrEmpty(key);
         return _strict.GetByteCount(key) <= MaxKeyLength && !key.Contains('\0', StringComparison.Ordinal)
             ? key
-            : throw new ArgumentException($"A key has at most {MaxKeyLength} bytes of UTF-8, and no NUL.", nameof(key));
+            : throw new ArgumentException(
+                $"A key must have at most {MaxKeyLength} bytes of UTF-8, and no NUL.",
+                nameof(key)
+            );
     }
 
     /// <summary>The changes as the <c>rows</c> of an uploaded write.</summary>

@@ -133,7 +133,10 @@ public sealed class ReplicaTable<T>
         ArgumentNullException.ThrowIfNull(read);
         return read.Table == Name
             ? read
-            : throw new ArgumentException($"The row was read from {read.Table}, and this is {Name}.", nameof(read));
+            : throw new ArgumentException(
+                $"The row was read from the table {read.Table}, so it can't be written to the table {Name}.",
+                nameof(read)
+            );
     }
 
     private ReplicaRow<T> Typed(VisibleRow row) => new(Name, row.Key, ValueOf(row.Value), row.IsPending, row.Value);
@@ -144,6 +147,8 @@ public sealed class ReplicaTable<T>
     {
         // Use this library's JSON writer, because the app's options may indent, or escape every non-ASCII letter.
         var json = RowJson.Write(writer => JsonSerializer.Serialize(writer, value, _type));
-        return json is [(byte)'{', ..] ? json : throw new ArgumentException("A row is a JSON object.", nameof(value));
+        return json is [(byte)'{', ..]
+            ? json
+            : throw new ArgumentException("A row must be a JSON object.", nameof(value));
     }
 }

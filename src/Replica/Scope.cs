@@ -16,7 +16,7 @@ internal sealed record Scope(string Table, string Prefix)
         var all = scopes.Select(Read).Distinct().ToList();
         return all.Count <= MaxScopes
             ? all.FindAll(one => !all.Exists(other => other != one && other.Covers(one.Table, one.Prefix)))
-            : throw new ArgumentException($"A replica has at most {MaxScopes} scopes.", nameof(scopes));
+            : throw new ArgumentException($"A replica can have at most {MaxScopes} scopes.", nameof(scopes));
     }
 
     /// <summary>Rejects a name that no table with rows of JSON can have.</summary>
@@ -25,7 +25,10 @@ internal sealed record Scope(string Table, string Prefix)
         ArgumentNullException.ThrowIfNull(table);
         if (table == "kv")
         {
-            throw new ArgumentException("kv has no columns to merge: a replica needs a table.", nameof(table));
+            throw new ArgumentException(
+                "A local replica can't include kv, which has no columns to merge. Use a table with columns.",
+                nameof(table)
+            );
         }
 
         return
@@ -33,7 +36,7 @@ internal sealed record Scope(string Table, string Prefix)
             && table.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '-' or '.')
             ? table
             : throw new ArgumentException(
-                $"'{table}' is no name of a table. A scope is TABLE or TABLE/BEGINNING-OF-KEYS.",
+                $"'{table}' is not a valid table name. A scope must be TABLE or TABLE/KEY-PREFIX.",
                 nameof(table)
             );
     }

@@ -38,7 +38,10 @@ internal static partial class FileSync
     {
         if (error != 0)
         {
-            throw new IOException($"{name} can't be brought to disk: {Marshal.GetPInvokeErrorMessage(error)}", error);
+            throw new IOException(
+                $"{name} can't be flushed to disk (fsync): {Marshal.GetPInvokeErrorMessage(error)}",
+                error
+            );
         }
     }
 

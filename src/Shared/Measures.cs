@@ -13,7 +13,7 @@ internal static class Measures
 
     public const string SizeForm = "a number of bytes, or one with a unit: 4096, 64KiB, 1MiB";
 
-    public const string MomentForm = "a date and time with its zone, as 2030-01-31T18:00:00Z";
+    public const string MomentForm = "a date and time with its zone, such as 2030-01-31T18:00:00Z";
 
     private static readonly SearchValues<char> _digits = SearchValues.Create("0123456789.");
 

@@ -22,31 +22,32 @@ internal static class PathText
         {
             if (char.IsControl(letter) || char.GetUnicodeCategory(letter) is UnicodeCategory.Format)
             {
-                return $"has {DescribeCharacter(letter)} in it: write it without";
+                return $"has {DescribeCharacter(letter)} in it: remove that character";
             }
         }
 
         if (path.AsSpan().IndexOfAny(_quotes) is var at and >= 0)
         {
-            return $"has a quotation mark in it, {path[at]}, which would be part of the name: write it without";
+            return $"has a quotation mark in it, {path[at]}, which would be part of the name: remove it";
         }
 
         return path switch
         {
             [var first, ..] when OuterQuotes.Contains(first, StringComparison.Ordinal) => OuterQuoteMessage(first),
             [.., var last] when OuterQuotes.Contains(last, StringComparison.Ordinal) => OuterQuoteMessage(last),
-            [var first, ..] when char.IsWhiteSpace(first) => "begins with a space: write it without",
-            [.., var last] when char.IsWhiteSpace(last) => "ends with a space: write it without",
-            ['~', ..] => "begins with ~, which nothing has replaced by your home folder: write the whole path",
-            ['$', ..] or ['%', _, ..] => "begins with a variable that nothing has replaced: write the whole path",
+            [var first, ..] when char.IsWhiteSpace(first) => "begins with a space: remove it",
+            [.., var last] when char.IsWhiteSpace(last) => "ends with a space: remove it",
+            ['~', ..] => "begins with ~, which was not expanded to your home directory: use the full path",
+            ['$', ..] or ['%', _, ..] => "begins with a variable that was not expanded: use the full path",
             _ when path.Contains("/$", StringComparison.Ordinal) || path.Contains("${", StringComparison.Ordinal) =>
-                "has a variable in it that nothing has replaced: write the whole path",
-            _ when path.StartsWith("file:", StringComparison.OrdinalIgnoreCase) => "is a URL: write the path alone",
+                "contains a variable that was not expanded: use the full path",
+            _ when path.StartsWith("file:", StringComparison.OrdinalIgnoreCase) =>
+                "is a URL: use a plain file system path",
             // C://data is a path with a drive letter, and no URL.
             _ when path.Contains("://", StringComparison.Ordinal) && path is not [_, ':', ..] =>
-                "is a URL: write the path of a folder on this machine",
+                "is a URL: use the path of a local directory",
             [_, ':', '\\' or '/', ..] when !OperatingSystem.IsWindows() =>
-                "begins with a drive of Windows: write a path of this machine",
+                "begins with a Windows drive letter: use a path that is valid on this machine",
             _ => FindTrailingComment(path),
         };
     }
@@ -77,7 +78,7 @@ internal static class PathText
         };
 
     private static string OuterQuoteMessage(char quote) =>
-        $"has a quotation mark around it, {quote}, which would be part of the name: write it without";
+        $"has a quotation mark around it, {quote}, which would be part of the name: remove it";
 
     /// <summary>
     /// Detects a trailing comment, as in <c>./data # the big disk</c>. An existing parent folder with a name like
@@ -93,8 +94,6 @@ internal static class PathText
 
         var nameEnd = path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], commentStart);
         var isInExistingParent = nameEnd >= 0 && Directory.Exists(path[..nameEnd]);
-        return isInExistingParent
-            ? null
-            : "has a comment behind it (#), which would be part of the name: write it without";
+        return isInExistingParent ? null : "has a trailing comment (#), which would be part of the name: remove it";
     }
 }

@@ -30,7 +30,7 @@ internal static class TextFile
                 if (content.WrittenCount > MaxBytes)
                 {
                     throw new IOException(
-                        $"{path} has more than {MaxBytes >> 20} MiB, and a short text file is expected"
+                        $"{path} has more than {MaxBytes >> 20} MiB, but a short text file is expected"
                     );
                 }
             }
@@ -40,7 +40,7 @@ internal static class TextFile
         catch (UnauthorizedAccessException) when (Directory.Exists(path))
         {
             // .NET says "access is denied", and people look for permissions.
-            throw new IOException($"{path} is a folder, and a file is expected");
+            throw new IOException($"{path} is a directory, but a file is expected");
         }
     }
 

@@ -158,7 +158,7 @@ public sealed class RecoverTests : ClusterTests
             "the doctor's finding",
             async () =>
                 (await RaftctlRun.OfAsync(Cluster.Nodes, ["doctor"])).Out.Contains(
-                    "restarted with empty folders",
+                    "restarted with empty data directories",
                     StringComparison.Ordinal
                 )
         );

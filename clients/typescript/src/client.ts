@@ -54,7 +54,7 @@ export class RaftCluster {
    * this client's connections, so a server creates one for each request.
    */
   as(token: string | TokenProvider, session: Session = new Session()): RaftCluster {
-    if (!token) throw new TypeError('A view needs its user\'s token.')
+    if (!token) throw new TypeError('A token is required to act as a user.')
     return new RaftCluster(this.dispatcher.optionsOfView(token, session))
   }
 
@@ -95,7 +95,7 @@ export class RaftCluster {
   /** Calls any route that responds with JSON. A write is retried under one idempotency key. */
   async request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
     // Another beginning would change the host that gets the token.
-    if (!path.startsWith('/')) throw new RangeError(`A path begins with a slash: ${path}`)
+    if (!path.startsWith('/')) throw new RangeError(`A path must begin with a slash: ${path}`)
     const body = options.body === undefined ? undefined : JSON.stringify(options.body)
     const verb = method.toUpperCase()
     const call = verb === 'GET' ? read(path, options) : write(verb, path, options, { body })

@@ -144,7 +144,7 @@ function rejectsResume(error: unknown): boolean {
 function parseCursor(from: string | number | undefined): { next?: number, history?: string } {
   if (typeof from !== 'string') return { next: from }
   const [, next, history] = /^([1-9]\d*)@([\w-]+)$/.exec(from) ?? []
-  if (!history) throw new RangeError(`A feed's cursor is a revision, an @ and the mark of its history: ${from}`)
+  if (!history) throw new RangeError(`A feed cursor must have the form REVISION@INCARNATION: ${from}`)
   return { next: Number(next), history }
 }
 

@@ -20,14 +20,14 @@ internal static class BundleCommand
         var output = new Option<string?>("--output", "-o")
         {
             Description =
-                "The file, a gzipped tar. Default: raftcluster-bundle-<time>.tar.gz in the current folder. "
-                + "It must not exist.",
+                "The output file, a gzipped tar archive. Default: "
+                + "raftcluster-bundle-<time>.tar.gz in the current directory. It must not exist.",
             HelpName = "file",
             Validators = { OutputPath.Check },
         };
         var lines = new Option<int>("--lines")
         {
-            Description = "How many of the newest log lines of each node: 1 to 2000.",
+            Description = "The number of recent log lines to collect from each node: 1 to 2000.",
             HelpName = "count",
             DefaultValueFactory = _ => 2000,
         };
@@ -41,7 +41,7 @@ internal static class BundleCommand
                 )
             )
             {
-                result.AddError("--lines is an integer from 1 to 2000.");
+                result.AddError("--lines must be an integer from 1 to 2000.");
             }
         });
         var command = new Command(
@@ -84,7 +84,7 @@ internal static class BundleCommand
                             ExitCodes.Unavailable,
                             "unreachable",
                             $"no node could be reached; {file} contains only that error",
-                            "Name the nodes with --endpoints or RAFT_ENDPOINTS."
+                            "Specify the nodes with --endpoints or RAFT_ENDPOINTS."
                         )
                         : ExitCodes.Ok;
                 }
@@ -198,7 +198,8 @@ internal static class BundleCommand
         }
 
         await context.Terminal.Out.WriteLineAsync(
-            "No keys, values, tokens or passwords are in it; addresses, folders and names of nodes are."
+            "The bundle contains no keys, values, tokens or passwords. It does "
+                + "contain addresses, directory paths and node names."
         );
     }
 

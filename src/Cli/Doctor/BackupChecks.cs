@@ -17,7 +17,7 @@ internal static class BackupChecks
                 Severity.Note,
                 "backup",
                 Node: null,
-                "no node makes backups",
+                "no node is configured to take backups",
                 "Start the nodes with --backup-folder or --backup-url, unless you run 'raftctl backup save' regularly."
             );
         }
@@ -34,17 +34,16 @@ internal static class BackupChecks
                     "backup",
                     node.Name,
                     $"the backups in {backup.Folder} fail: {error}",
-                    $"Until that is mended, the newest one is "
-                        + $"{(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes "
-                        + $"one elsewhere."
+                    "Until that is fixed, take backups elsewhere with 'raftctl backup save'. Latest "
+                        + $"backup: {(backup.At is { } at ? $"{at:u}" : "none")}."
                 ),
                 { At: null } => new Finding(
                     Severity.Note,
                     "backup",
                     node.Name,
-                    $"none in {backup.Folder} yet: the first one is being made"
+                    $"no backup in {backup.Folder} yet: the first one is in progress"
                 ),
-                _ => new Finding(Severity.Good, "backup", node.Name, $"made in {backup.Folder}"),
+                _ => new Finding(Severity.Good, "backup", node.Name, $"backups are written to {backup.Folder}"),
             };
         }
     }
@@ -60,7 +59,8 @@ internal static class BackupChecks
                     "archive",
                     node.Name,
                     message,
-                    "It lacks the newer writes. Check that the node has a leader, and see 'raftctl status' for errors."
+                    "The archive is missing recent writes. Check that the node has a "
+                        + "leader, and see 'raftctl status' for errors."
                 )
                 : new Finding(Severity.Good, "archive", node.Name, message);
         }
@@ -83,7 +83,8 @@ internal static class BackupChecks
                 "archive",
                 node.Name,
                 $"the archive in {backup.Folder} {age}",
-                "To lose less of them, shorten --backup-every, and add --backup-increments."
+                "To lose fewer writes to leaderless tables in a restore, shorten "
+                    + "--backup-every, and add --backup-increments."
             );
         }
 
@@ -93,7 +94,7 @@ internal static class BackupChecks
                 Severity.Note,
                 "backup",
                 node.Name,
-                $"old files stay in {backup.Folder}: {error}",
+                $"old backup files can't be deleted from {backup.Folder}: {error}",
                 "Allow the node to delete files there, or remove old ones by a lifecycle rule."
             );
         }

@@ -28,7 +28,17 @@ internal static class ClusterChecks
         var found = leader?.Report?.Incarnation;
         if (found is null && (expected is null || leader?.View.Status!.Revision != 0))
         {
-            return expected is null ? [] : [new(Severity.Note, check, Node: null, "no leader reports it")];
+            return expected is null
+                ? []
+                :
+                [
+                    new(
+                        Severity.Note,
+                        check,
+                        Node: null,
+                        "the cluster's incarnation can't be checked, because no leader reports it"
+                    ),
+                ];
         }
 
         return
@@ -39,8 +49,9 @@ internal static class ClusterChecks
                     Severity.Critical,
                     check,
                     Node: null,
-                    $"the cluster is {found ?? "empty"}, but {expected} is expected",
-                    "It was restored, recovered or started without its data. See docs/runbooks/RaftClusterIdChanged.md."
+                    $"the cluster's incarnation is {found ?? "empty"}, but {expected} is expected",
+                    "The cluster was restored, recovered or started without its data. "
+                        + "See docs/runbooks/RaftClusterIdChanged.md."
                 ),
         ];
     }
@@ -55,9 +66,9 @@ internal static class ClusterChecks
                 "cluster",
                 node.Name,
                 $"{node.View.Url.GetLeftPart(UriPartial.Authority)} responds, but {node.View.Failure}",
-                "It was started with an empty folder and no other node's address, "
-                    + "or its address leads elsewhere. Stop it, check that its disk is there, "
-                    + "and start it on its data; or with an empty folder and --join."
+                "The node was started with an empty data directory and no other node's address, or its "
+                    + "address points to another node. Stop it, check that its disk is mounted, and start it on "
+                    + "its original data directory, or with an empty one and --join."
             );
         }
 
@@ -70,9 +81,9 @@ internal static class ClusterChecks
                 node.Name,
                 $"{node.View.Url.GetLeftPart(UriPartial.Authority)} rejects the status request: {node.View.Failure}",
                 isExpected
-                    ? "To examine it too, use a token from 'raftctl token create'."
-                    : "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; "
-                        + "the node may not know a new token yet."
+                    ? "To examine this node too, use a token from 'raftctl token create'."
+                    : "Specify a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN. A new "
+                        + "token may not have replicated to this node yet."
             );
         }
 
@@ -80,9 +91,9 @@ internal static class ClusterChecks
         foreach (var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null }))
         {
             var advice = node.View.IsReplica
-                ? "It is a read replica. If it stays silent, the leader removes it after --forget-replicas."
-                : "Check whether its process runs and what its log says; start it again on its data, and it "
-                    + "catches up.";
+                ? "It is a read replica. If it stays unresponsive, the leader removes it after --forget-replicas."
+                : "Check whether the node is running, and read its log. If you start it "
+                    + "again on its data directory, it will catch up.";
             yield return new Finding(
                 node.View switch
                 {
@@ -111,8 +122,8 @@ internal static class ClusterChecks
             Severity.Critical,
             "certificate",
             node.Name,
-            $"its CA is not in the --tls-ca of {string.Join(", ", rejecting)}",
-            "Give it a certificate of a CA that all nodes trust, or add its CA to their files."
+            $"the CA of its certificate is not in the --tls-ca of {string.Join(", ", rejecting)}",
+            "Give the node a certificate from a CA that all nodes trust, or add its CA to their --tls-ca files."
         );
 
     /// <summary>Checks whether a majority of the voters works, and how many more of them may fail.</summary>
@@ -133,7 +144,7 @@ internal static class ClusterChecks
                 Node: null,
                 "no node could be queried",
                 nodes.Select(node => node.View.Mismatch).FirstOrDefault(advice => advice is not null)
-                    ?? "Name the nodes with --endpoints or RAFT_ENDPOINTS, or start them."
+                    ?? "Specify the nodes with --endpoints or RAFT_ENDPOINTS, or start them."
             );
             yield break;
         }
@@ -146,7 +157,7 @@ internal static class ClusterChecks
 
         var up = nodes.Where(CanVote).Select(node => node.Name).Intersect(voters).Count();
         var quorum = (voters.Count / 2) + 1;
-        var message = $"{up} of {voters.Count} voters work, {quorum} are needed";
+        var message = $"{up} of {voters.Count} voters are healthy, and the quorum is {quorum}";
         var empty = nodes.Count(node => anyHasEntries && node.View.Status?.LastIndex == 0);
         var spareVoters = up - quorum;
         yield return (spareVoters, voters.Count) switch
@@ -156,24 +167,25 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 $"{message}: some are being rebuilt",
-                "Start the nodes that are away, and remove no file. If all run and none leads, stop them, and run "
-                    + "'raftctl recover' on all their folders: it uses what they have set aside."
+                "Start the nodes that are down, and do not delete any files. If all are running and "
+                    + "there is still no leader, stop them and run 'raftctl recover' on all their data "
+                    + "directories: it also uses their quarantined data."
             ),
             // Starting the missing nodes can't help: too few voters still have their data.
             (< 0, _) when voters.Count - empty < quorum => new Finding(
                 Severity.Critical,
                 check,
                 Node: null,
-                $"{message}: {empty} have empty folders, and give no vote",
-                "Start them on their old disks. If those are lost, stop the empty nodes first, and then run "
-                    + "'raftctl recover' on the folders that are left."
+                $"{message}: {empty} have empty data directories and can't vote",
+                "Start them on their old disks. If those are lost, stop the empty nodes first, and "
+                    + "then run 'raftctl recover' on the remaining data directories."
             ),
             (< 0, _) => new Finding(
                 Severity.Critical,
                 check,
                 Node: null,
-                $"{message}: nothing can be written, and no fresh read served",
-                "Bring back the nodes that are away or stalled; none of the data is lost by waiting."
+                $"{message}: writes and linearizable reads are unavailable",
+                "Bring back the nodes that are down or stalled. Waiting for them loses no data."
             ),
             (0, 1) => new Finding(
                 Severity.Note,
@@ -186,7 +198,7 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 $"{message}: one more failure stops all writes",
-                "Bring back the nodes that are away, stalled or being rebuilt, before any maintenance."
+                "Bring back the nodes that are down, stalled or being rebuilt, before any maintenance."
             ),
             _ => new Finding(
                 Severity.Good,
@@ -212,15 +224,20 @@ internal static class ClusterChecks
                 Severity.Critical,
                 check,
                 Node: null,
-                "no reachable node leads",
-                "A majority must run and reach each other at their peer addresses; if these have changed, "
-                    + "start the nodes with the new --members. "
-                    + "With --failover manual, 'raftctl failover' makes one lead."
+                "no reachable node is the leader",
+                "A majority of the voters must be running and reach each other at their peer "
+                    + "addresses. If those have changed, start the nodes with the new --members. With "
+                    + "--failover manual, run 'raftctl failover' to elect a leader."
             );
             yield break;
         }
 
-        yield return new Finding(Severity.Good, check, Node: null, $"{leader.Node} leads in term {leader.Term}");
+        yield return new Finding(
+            Severity.Good,
+            check,
+            Node: null,
+            $"{leader.Node} is the leader in term {leader.Term}"
+        );
         foreach (
             var other in nodes.Where(node =>
                 node.View is { Status: { } status, DiskFailure: null } && status.Leader?.Id != leader.Node
@@ -231,8 +248,10 @@ internal static class ClusterChecks
                 Severity.Warning,
                 check,
                 other.Name,
-                $"does not know {leader.Node} as the leader, but {other.View.Status!.Leader?.Id ?? "nobody"}",
-                "When that stays so, it can't be reached by the leader: see its peer address and what is in between."
+                $"does not recognize {leader.Node} as the leader; it follows "
+                    + $"{other.View.Status!.Leader?.Id ?? "nobody"}",
+                "If this persists, the leader can't reach this node: check its "
+                    + "peer address and the network between them."
             );
         }
     }
@@ -310,9 +329,10 @@ internal static class ClusterChecks
                 Severity.Critical,
                 "replicas",
                 Node: null,
-                $"an older history is on {names}: a majority restarted with empty folders",
-                $"To keep the older data, stop all nodes and give 'raftctl recover' all folders of {names}, and of "
-                    + "survivors that are down: it chooses the fullest. To keep the newer data, empty those folders."
+                $"the cluster's older data is still on {names}: a majority restarted with empty data directories",
+                "To keep the older data, stop all nodes and run 'raftctl recover' on the data "
+                    + $"directories of {names}, and of surviving nodes that are down: it chooses the most "
+                    + "complete one. To keep the newer data, empty those directories."
             );
 
         // A node that was upgraded from an older release does not know the time of the first write, so its last write
@@ -344,7 +364,8 @@ internal static class ClusterChecks
                 Node: null,
                 $"at revision {differ.Key} the state hashes differ: "
                     + $"{string.Join(", ", differ.Select(node => $"{node.Name} {node.View.Status!.StateHash}"))}",
-                "Stop writing, keep all data folders, and rebuild the node that differs from the others with --rebuild."
+                "Stop writing, keep all data directories, and rebuild the node that "
+                    + "differs from the others with --rebuild."
             );
         }
         else if (byRevision.Count > 0)
@@ -356,8 +377,8 @@ internal static class ClusterChecks
                 Node: null,
                 largestGroup.Count() > 1
                     ? $"{largestGroup.Count()} nodes at revision {largestGroup.Key} have the same state hash"
-                    : "no two nodes were at the same revision when queried; "
-                        + "each compares itself with the leader at every request"
+                    : "state hashes were not compared, because no two nodes were at the same revision when "
+                        + "queried; each node also checks its own against the leader's continuously"
             );
         }
     }
@@ -378,10 +399,10 @@ internal static class ClusterChecks
         var limit = reporting.Min(node => node.Report!.MaxClockSkewMs);
         var message =
             reporting.Count == 1
-                ? $"{Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this machine's, "
-                    + $"give or take {Ms(reporting[0].UncertaintyMs)}"
-                : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, "
-                    + $"give or take {Ms(uncertainty)}; {Ms(limit)} is too much (--max-clock-skew)";
+                ? $"the node's clock is {Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this "
+                    + $"machine's, give or take {Ms(reporting[0].UncertaintyMs)}"
+                : $"the clocks of {slowest.Name} and {fastest.Name} are {Ms(apart)} apart, give or take "
+                    + $"{Ms(uncertainty)}; the limit is {Ms(limit)} (--max-clock-skew)";
         // Judge only the part of the difference that measurement error can't explain.
         var certainSkew = reporting.Count == 1 ? 0 : Math.Max(0, apart - uncertainty);
         if (certainSkew >= limit)
@@ -391,8 +412,8 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 message,
-                "Set the clocks, by NTP or chrony: history goes by what most of them say, "
-                    + "and a node that starts with a clock behind its history waits."
+                "Synchronize the clocks with NTP or chrony. Revision timestamps follow the majority of the "
+                    + "clocks, and a node waits at startup if its clock is behind its latest revision."
             );
         }
         else if (certainSkew >= limit / 10)
@@ -403,7 +424,7 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 message,
-                "See that NTP or chrony runs and is in step on both."
+                "Check that NTP or chrony is running and synchronized on both nodes."
             );
         }
         else
@@ -435,7 +456,7 @@ internal static class ClusterChecks
         }
         else if (versions.Count == 1)
         {
-            yield return new Finding(Severity.Good, check, Node: null, $"all run {versions[0].Key}");
+            yield return new Finding(Severity.Good, check, Node: null, $"all nodes run {versions[0].Key}");
         }
     }
 

@@ -13,7 +13,9 @@ internal static class DoctorCommand
         var all = new Option<bool>("--all") { Description = "Also shows the checks that passed. --json always does." };
         var incarnation = new Option<string?>("--incarnation")
         {
-            Description = "The incarnation that --all has shown before. Any other one is critical.",
+            Description =
+                "The expected incarnation of the cluster, as shown earlier by --all. A "
+                + "different one, as after a restore, is reported as critical.",
             HelpName = "id",
         };
         var command = new Command(
@@ -152,10 +154,10 @@ internal static class DoctorCommand
 
         var counts = examination.Findings.CountBy(finding => finding.Severity).ToDictionary();
         terminal.Canvas.MarkupLine(
-            $"{Mark(examination.Worst)} {examination.Findings.Count} things were looked at: "
+            $"{Mark(examination.Worst)} {examination.Findings.Count} checks: "
                 + $"{counts.GetValueOrDefault(Severity.Critical)} critical, "
                 + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, "
-                + $"{counts.GetValueOrDefault(Severity.Note)} notes; the others are as they should be"
+                + $"{counts.GetValueOrDefault(Severity.Note)} notes; the others passed"
         );
     }
 

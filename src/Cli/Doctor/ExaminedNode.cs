@@ -32,7 +32,7 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
 
         var silentMs = status.Members.FirstOrDefault(member => member.Id == Name)?.LastContactMs;
         return silentMs > MaxSilentTimeouts * (leader.Report?.ElectionTimeoutMs ?? AssumedElectionTimeoutMs)
-            ? $"{leader.Name}, which leads, has had no contact with it for {ClusterChecks.Ms(silentMs.Value)}"
+            ? $"the leader {leader.Name} has had no contact with it for {ClusterChecks.Ms(silentMs.Value)}"
             : null;
     }
 
@@ -42,7 +42,7 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
         {
             null => $"{Name} can't be reached",
             { Rebuilding: { } lost } => $"{Name} is being rebuilt: {lost}",
-            _ => (View.DiskFailure ?? SilenceTo(leader)) is { } why ? $"{Name} does not work: {why}" : null,
+            _ => (View.DiskFailure ?? SilenceTo(leader)) is { } why ? $"{Name} is unhealthy: {why}" : null,
         };
 
     /// <summary>The peers that it can't connect to, although they respond to this program.</summary>

@@ -55,9 +55,8 @@ internal static class NodeChecks
         }
 
         var message =
-            $"{Bytes.Format(disk.Free)} of {Bytes.Format(disk.Total)} are free at {disk.Folder}; "
-            + $"reserve {Bytes.Format(disk.Reserve)}, "
-            + $"to rewrite files {Bytes.Format(disk.Working)}";
+            $"{Bytes.Format(disk.Free)} of {Bytes.Format(disk.Total)} are free at {disk.Folder}; reserve "
+            + $"{Bytes.Format(disk.Reserve)}, working space {Bytes.Format(disk.Working)}";
         var needed = disk.Reserve + disk.Working;
         yield return disk switch
         {
@@ -65,7 +64,7 @@ internal static class NodeChecks
                 Severity.Critical,
                 check,
                 node.Name,
-                $"{message}: too little, only writes that free space are accepted",
+                $"{message}: the disk is low on space, so only writes that free space are accepted",
                 (
                     node.View.Status is { Role: "leader" }
                         ? "Run 'raftctl leader transfer' if the other voters have space. "
@@ -78,7 +77,7 @@ internal static class NodeChecks
                 Severity.Note,
                 check,
                 node.Name,
-                $"{message}: with --disk-reserve 0 the node ends when the disk is full"
+                $"{message}: with --disk-reserve 0 the node exits when the disk is full"
             ),
             // Warn early, at twice the free space below which writes are rejected.
             _ when disk.Free < 2 * needed => new Finding(
@@ -96,10 +95,11 @@ internal static class NodeChecks
                 Severity.Note,
                 check,
                 node.Name,
-                $"{Bytes.Format(disk.Aside)} are in damaged logs that were set aside",
+                $"{Bytes.Format(disk.Aside)} are used by corrupt logs that were quarantined",
                 node.View.Status?.Rebuilding is not null
-                    ? "Keep the folders damaged.N until the node is rebuilt: they may have the only copy of writes."
-                    : $"Once you no longer need to inspect them, remove the folders damaged.N in {disk.Folder}."
+                    ? "Keep the damaged.N directories until the node is rebuilt: "
+                        + "they may have the only copy of writes."
+                    : $"Once you no longer need to inspect them, remove the damaged.N directories in {disk.Folder}."
             );
         }
     }
@@ -112,7 +112,7 @@ internal static class NodeChecks
                 Severity.Warning,
                 "lag",
                 member,
-                $"it can't catch up: {node.Name} has stopped holding its log for it",
+                $"it can't catch up: {node.Name} has stopped retaining the Raft log entries that it needs",
                 $"Its disk or its link from {node.Name} is too slow for the writes. Speed those up, "
                     + "raise --snapshot-rate, or give the voters more disk space."
             );
@@ -132,7 +132,8 @@ internal static class NodeChecks
                 "disk",
                 node.Name,
                 $"it can't catch up: its disk has no space for a snapshot of {Bytes.Format(snapshot.TotalBytes)}",
-                "Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder."
+                "Give the disk more space. Or, while the other nodes are healthy, "
+                    + "start the node with an empty data directory."
             );
         }
     }
@@ -145,7 +146,7 @@ internal static class NodeChecks
                 Severity.Critical,
                 "damage",
                 node.Name,
-                $"has a damaged file: {damage}",
+                $"has a corrupt file: {damage}",
                 "Start all other nodes, and keep your backups. See docs/runbooks/RaftClusterDamaged.md."
             );
         }
@@ -160,8 +161,9 @@ internal static class NodeChecks
                 "rollback",
                 node.Name,
                 $"at {at.UtcDateTime:u} it rejected a client that has seen revisions which the cluster has lost",
-                "If the nodes were started on a snapshot of their disks, the writes since then are gone, and ETags, "
-                    + "fences and generated keys come twice. See 'Snapshots of disks and volumes' in the manual."
+                "If the nodes were started on a snapshot of their disks, the writes since then "
+                    + "are gone, and ETags, fences and generated keys will be reused. See 'Snapshots "
+                    + "of disks and volumes' in the manual."
             );
         }
     }
@@ -187,8 +189,7 @@ internal static class NodeChecks
         }
 
         var message =
-            $"half of its log's syncs take up to {Ms(sync.P50Ms)}, 99 of 100 up to {Ms(sync.P99Ms)}, "
-            + $"the longest {Ms(sync.MaxMs)}";
+            $"Raft log fsync latency: median {Ms(sync.P50Ms)}, p99 {Ms(sync.P99Ms)}, maximum {Ms(sync.MaxMs)}";
         yield return sync.P99Ms switch
         {
             >= VerySlowSyncMs => new Finding(
@@ -196,14 +197,14 @@ internal static class NodeChecks
                 "sync",
                 node.Name,
                 message,
-                "Every write waits for this: the disk is overloaded or failing; see its own reports."
+                "Every write waits for an fsync. The disk is overloaded or failing: check its diagnostics."
             ),
             >= SlowSyncMs => new Finding(
                 Severity.Warning,
                 "sync",
                 node.Name,
                 message,
-                "Every write waits for this: give the log a faster disk, or one of its own."
+                "Every write waits for an fsync. Put the Raft log on a faster or dedicated disk."
             ),
             _ => new Finding(Severity.Good, "sync", node.Name, message),
         };
@@ -223,8 +224,8 @@ internal static class NodeChecks
                 "rebuild",
                 node.Name,
                 $"is being rebuilt from the others: {lost}",
-                "Wait: it can't lead until then. 'raftctl status' shows how far it is; "
-                    + "see why its disk lost what it had."
+                "Wait for the rebuild to finish; the node can't become the leader until then. 'raftctl "
+                    + "status' shows the progress. Find out why its disk lost data."
             );
         }
 
@@ -235,7 +236,7 @@ internal static class NodeChecks
                 "leader",
                 node.Name,
                 $"is not ready: {why}",
-                "Every node must be able to connect to every other one: see the firewall of the leader's ports."
+                "Every node must be able to connect to every other one: check the firewall of the leader's ports."
             );
         }
 
@@ -245,8 +246,8 @@ internal static class NodeChecks
                 Severity.Note,
                 "drained",
                 node.Name,
-                "does not lead, for maintenance",
-                $"'raftctl node undrain {node.Name}' when that has ended."
+                "is drained for maintenance, so it avoids becoming the leader",
+                $"Run 'raftctl node undrain {node.Name}' when the maintenance is finished."
             );
         }
 
@@ -256,7 +257,8 @@ internal static class NodeChecks
                 "lag",
                 node.Name,
                 string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind"),
-                "It catches up by itself if its disk and network are fast enough; see the findings on both."
+                "It catches up by itself if its disk and network are fast enough; "
+                    + "see the findings about its disk and network."
             )
             : new Finding(
                 Severity.Good,
@@ -273,8 +275,8 @@ internal static class NodeChecks
             Severity.Warning,
             "indexes",
             Node: null,
-            $"the index {index} has failed: it serves no reads, and rejects no duplicates",
-            "Mend the rows and create it again, or drop it. See docs/runbooks/RaftClusterIndexFailed.md."
+            $"the index {index} has failed: it serves no reads, and does not enforce uniqueness",
+            "Fix the rows and create the index again, or drop it. See docs/runbooks/RaftClusterIndexFailed.md."
         );
 
     private static IEnumerable<Finding> Retention(ExaminedNode node)
@@ -290,17 +292,16 @@ internal static class NodeChecks
             ? string.Create(CultureInfo.InvariantCulture, $", at most {max} revisions")
             : "";
         var message =
-            $"reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, "
-            + $"to revision {history.OldestRevision} of {history.Revision}; kept for "
-            + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}"
-            + $"{revisionLimit}";
+            $"history reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, to "
+            + $"revision {history.OldestRevision} of {history.Revision}; kept for "
+            + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}{revisionLimit}";
         if (report is { KeepHistoryMs: null, KeepRevisions: null })
         {
             yield return new Finding(
                 Severity.Note,
                 check,
                 node.Name,
-                $"{message}: it grows for ever",
+                $"{message}: it grows without limit",
                 "Set --keep-history or --keep-revisions, or run 'raftctl compact' now and then."
             );
             yield break;
@@ -317,8 +318,8 @@ internal static class NodeChecks
                 Severity.Warning,
                 check,
                 node.Name,
-                $"{message}: more than that",
-                "See whether the cluster has a leader that can write: it bounds history."
+                $"{message}: the history exceeds that limit",
+                "Check that the cluster has a leader that can commit writes, because the leader compacts the history."
             )
             : new Finding(Severity.Good, check, node.Name, message);
     }
@@ -333,7 +334,7 @@ internal static class NodeChecks
 
         if (report.Certificate is not { } certificate)
         {
-            yield return new Finding(Severity.Good, check, node.Name, "not configured: nothing is encrypted");
+            yield return new Finding(Severity.Good, check, node.Name, "TLS is not configured: nothing is encrypted");
             yield break;
         }
 
@@ -344,22 +345,27 @@ internal static class NodeChecks
                 check,
                 node.Name,
                 "--tls-optional: connections without TLS are accepted, too",
-                "When its log names no more clients without TLS, start it with https in --http, and without the option."
+                "Once the node's log reports no more clients without TLS, restart it with "
+                    + "an https URL in --http and without --tls-optional."
             );
         }
 
         var end = certificate.ChainNotAfter ?? certificate.NotAfter;
         var left = end - report.Now;
         var subject = end < certificate.NotAfter ? $"its CA, {certificate.FirstToExpire}," : certificate.Subject;
-        var message = $"{subject} {(left <= TimeSpan.Zero ? "expired at" : "holds until")} {end:u}";
+        var message = $"{subject} {(left <= TimeSpan.Zero ? "expired at" : "is valid until")} {end:u}";
         if (left <= TimeSpan.Zero || certificate.NotBefore > report.Now)
         {
             yield return new Finding(
                 Severity.Critical,
                 check,
                 node.Name,
-                left <= TimeSpan.Zero ? message : $"{message}, from {certificate.NotBefore:u} on: not now",
-                left <= TimeSpan.Zero && end < certificate.NotAfter ? Failure.ExpiredAuthorityHint : "Replace it."
+                left <= TimeSpan.Zero
+                    ? message
+                    : $"{message}, but not before {certificate.NotBefore:u}: it is not valid yet",
+                left <= TimeSpan.Zero && end < certificate.NotAfter
+                    ? Failure.ExpiredAuthorityHint
+                    : "Replace the certificate."
             );
         }
         else if (left < _expiresSoon)
@@ -368,8 +374,8 @@ internal static class NodeChecks
                 Severity.Warning,
                 check,
                 node.Name,
-                $"{message}: {left.TotalDays:0} days",
-                "Replace it before."
+                $"{message}: {left.TotalDays:0} days left",
+                "Replace the certificate before it expires."
             );
         }
         else
@@ -386,8 +392,8 @@ internal static class NodeChecks
                 Severity.Warning,
                 "certificate",
                 node.Name,
-                $"it can't use its TLS files, and runs on those that it read before: {problem}",
-                "Mend the files before the node restarts. After 'raftctl cert rotate', repeat that command."
+                $"it can't use its TLS files, and keeps using the ones that it loaded earlier: {problem}",
+                "Fix the files before the node restarts. If 'raftctl cert rotate' wrote them, run it again."
             );
         }
 
@@ -397,8 +403,11 @@ internal static class NodeChecks
                 Severity.Warning,
                 "rotation",
                 node.Name,
-                $"'raftctl {kind} rotate' has not ended: it still accepts the old {(kind == "cert" ? "CA" : kind)}",
-                kind == "cert" ? "Repeat it with --finish, once all clients have the new ca.crt." : "Repeat it."
+                $"'raftctl {kind} rotate' has not finished: the node still accepts "
+                    + $"the old {(kind == "cert" ? "CA" : kind)}",
+                kind == "cert"
+                    ? "Run the command again with --finish, once all clients have the new ca.crt."
+                    : "Run the command again to finish the rotation."
             );
         }
     }
@@ -414,7 +423,7 @@ internal static class NodeChecks
                     "clock source",
                     node.Name,
                     $"{source}: reading the time is slow",
-                    "Choose tsc or the hypervisor's own in the kernel's clocksource."
+                    "Set the kernel's clocksource to tsc or to the hypervisor's clock."
                 );
         }
     }

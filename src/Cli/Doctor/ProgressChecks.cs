@@ -48,7 +48,7 @@ internal static class ProgressChecks
                 "contact",
                 node.Name,
                 silence,
-                "See whether it runs, and reaches the leader at its peer address."
+                "Check that the node is running and can reach the leader's peer address."
             ),
             _ => null,
         };
@@ -64,8 +64,8 @@ internal static class ProgressChecks
 
             var report = node.Report!;
             var message =
-                $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
-                + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
+                $"round-trip time to {peer.Id}: median {Ms(trip.P50Ms)}, p99 {Ms(trip.P99Ms)}; a leader is "
+                + $"considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
             // A round trip should take only a small part of the election timeout. Warn above a third, and advise a
             // quarter, as the node's log does: a longer timeout delays each failover.
             yield return trip.P99Ms > report.ElectionTimeoutMs / 3

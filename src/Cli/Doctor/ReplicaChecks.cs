@@ -27,7 +27,7 @@ internal static class ReplicaChecks
         }
 
         yield return replicas.Incomplete == 0
-            ? new Finding(Severity.Good, Check, node.Name, "it has lost no rows of the tables without a leader")
+            ? new Finding(Severity.Good, Check, node.Name, "it has lost no rows of the leaderless tables")
             : Incomplete(node, replicas.Incomplete);
         if (replicas.LostFiles is [_, ..] files)
         {
@@ -35,9 +35,10 @@ internal static class ReplicaChecks
                 Severity.Warning,
                 Check,
                 node.Name,
-                $"it has set aside rows that no table shows, in its data folder: {string.Join(", ", files)}",
-                "Its log says why. Write the rows that you need with 'raftctl import FILE --table TABLE', and remove "
-                    + "the files."
+                "it has quarantined rows that are no longer in any table, in its "
+                    + $"data directory: {string.Join(", ", files)}",
+                "The node's log says why. Restore the rows that you need with 'raftctl "
+                    + "import FILE --table TABLE', and remove the files."
             );
         }
 
@@ -58,11 +59,12 @@ internal static class ReplicaChecks
                     node.Name,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{peer.Hints} rows wait for {peer.Node}, "
-                            + $"with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"
+                        $"{peer.Hints} rows are waiting to be sent to {peer.Node}, whose replica has not been "
+                            + $"compared with this one for {peer.ComparedAgoMs / 1000:0} s"
                     ),
                     isOverdue
-                        ? $"Bring {peer.Node} back or remove it: no deleted row is forgotten while a member is away."
+                        ? $"Bring {peer.Node} back or remove it: tombstones of deleted rows "
+                            + "can't be purged while a member is down."
                         : null
                 );
             }
@@ -73,23 +75,23 @@ internal static class ReplicaChecks
     {
         var message = string.Create(
             CultureInfo.InvariantCulture,
-            $"its replica of {tables} of the tables without a leader is incomplete, and counts for no read"
+            $"its replica of {tables} of the leaderless tables is incomplete, and does not count toward read quorums"
         );
         return node.View.Status?.Disk is { Low: true }
             ? new Finding(
                 Severity.Warning,
                 Check,
                 node.Name,
-                $"{message}: its disk is low, so it accepts no rows",
-                "Give the disk more space: the others then fill the replica."
+                $"{message}: its disk is low on space, so it accepts no rows",
+                "Give the disk more space: the other nodes then repair the replica."
             )
             : new Finding(
                 Severity.Warning,
                 Check,
                 node.Name,
                 message,
-                "Start all voters: they fill it. If a majority of the disks is lost, run "
-                    + "'raftctl table compare TABLE --accept-loss'."
+                "Start all voters, so that they can repair the replica. If a majority of the disks "
+                    + "is lost, run 'raftctl table compare TABLE --accept-loss'."
             );
     }
 
@@ -104,9 +106,9 @@ internal static class ReplicaChecks
                 leader.Name,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{table.Unavailable} partitions of {table.Table} have no majority of their owners"
+                    $"{table.Unavailable} partitions of {table.Table} have no majority of their replicas available"
                 ),
-                "Start the members that are away: until then, requests for those rows that need a majority fail."
+                "Start the members that are down: until then, requests for those rows that need a majority fail."
             );
         }
 
@@ -123,7 +125,7 @@ internal static class ReplicaChecks
                 leader.Name,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{table.Unsettled} partitions of {table.Table} have yet to move"
+                    $"{table.Unsettled} partitions of {table.Table} have yet to move to their new members"
                 ),
                 table.Paused ? "Moves are paused: run 'raftctl placement resume'." : advice
             );

@@ -40,9 +40,9 @@ internal static class SiteChecks
         findings.AddRange(
             sites.Unlinked.Select(static name =>
                 Warning(
-                    $"tables are shared with {name}, which is not linked, so their tombstones are kept",
-                    $"Link it with 'raftctl site add {name} URL'. If it is lost for good: "
-                        + $"raftctl site remove {name} --lost"
+                    $"tables are shared with the site {name}, which is not linked, so their tombstones can't be purged",
+                    $"Link it with 'raftctl site add {name} URL'. If it is lost "
+                        + $"permanently: raftctl site remove {name} --lost"
                 )
             )
         );
@@ -66,7 +66,7 @@ internal static class SiteChecks
                     Severity.Note,
                     "conflicts",
                     Node: null,
-                    $"rows with several versions: {sites.Conflicts}",
+                    $"rows with conflicting versions: {sites.Conflicts}",
                     "raftctl conflict list TABLE --open"
                 )
             );
@@ -77,25 +77,25 @@ internal static class SiteChecks
 
     /// <summary>What to do when a site does not share a table with this one.</summary>
     internal static string RemedyForRejection(SiteInfo site) =>
-        $"Run 'raftctl site list' at {site.Name}. If that gives no reason, this site is not among the table's sites "
-        + "there: add it with 'raftctl table share' at the first of them.";
+        $"Run 'raftctl site list' at {site.Name}. If that gives no reason, this site is not among the table's "
+        + "sites there: add it with 'raftctl table share' at the table's first site.";
 
     private static IEnumerable<Finding> Of(SiteInfo site, SiteList sites)
     {
         if (site.Waits is { } why)
         {
             yield return site.Reason == "starting"
-                ? new Finding(Severity.Note, Check, Node: null, $"the link to {site.Name} starts")
+                ? new Finding(Severity.Note, Check, Node: null, $"the link to {site.Name} is starting")
                 : Warning(
-                    $"the link to {site.Name} waits: {why}",
+                    $"the link to {site.Name} is waiting: {why}",
                     "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md"
                 );
         }
         else if (site.LagMs > MaxLagMs)
         {
             yield return Warning(
-                $"writes of {site.Name} arrive {Time(site.LagMs)} late",
-                "See with 'raftctl site list' whether the link catches up."
+                $"replication from {site.Name} lags by {Time(site.LagMs)}",
+                "Run 'raftctl site list' to check whether the link is catching up."
             );
         }
 
@@ -103,8 +103,8 @@ internal static class SiteChecks
         {
             yield return Warning(
                 $"{differing} rows differ between {site.Name} and this site",
-                $"Run 'raftctl site compare {site.Name}'. Rows that it can't repair are the same once they are written "
-                    + $"again."
+                $"Run 'raftctl site compare {site.Name}'. Rows that it can't "
+                    + "repair converge once they are written again."
             );
         }
 
@@ -120,9 +120,9 @@ internal static class SiteChecks
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
         {
             yield return Warning(
-                $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, "
+                $"{site.Name} has not confirmed this site's writes of the last {Time(site.BacklogMs)}, "
                     + $"and history is retained for it for {Time(sites.BacklogLimitMs)}",
-                $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables."
+                $"Run 'raftctl site list' at {site.Name}. Past the limit that site has to compare all shared tables."
             );
         }
 
@@ -130,7 +130,7 @@ internal static class SiteChecks
         {
             yield return Warning(
                 $"the clock of {site.Name} is {Time(Math.Abs(offset))} {(offset > 0 ? "ahead" : "behind")}",
-                "Set the clocks: they decide conflicts."
+                "Synchronize the sites' clocks: timestamps decide which write wins a conflict."
             );
         }
 
@@ -152,9 +152,12 @@ internal static class SiteChecks
     private static Finding OfEndedSharing(UnsharedTable ended)
     {
         var what = FormattableString.Invariant($"the sharing of {ended.Table} ended at {ended.At:u}");
-        const string Advice = "Its writes no longer reach other sites. To share it again: raftctl table share";
+        const string Advice = "Writes to the table no longer reach other sites. To share it again: raftctl table share";
         return ended.Implied
-            ? Warning($"{what}, by a definition without sites", $"{Advice}. To confirm the end: raftctl table unshare")
+            ? Warning(
+                $"{what}, because the table was redefined without sites",
+                $"{Advice}. To confirm that this was intended: raftctl table unshare"
+            )
             : new Finding(Severity.Note, Check, Node: null, what, Advice);
     }
 

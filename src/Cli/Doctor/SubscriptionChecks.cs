@@ -50,7 +50,7 @@ internal static class SubscriptionChecks
         {
             yield return Found(
                 Severity.Critical,
-                $"{name} has lost history and delivers nothing: {status.Reason}",
+                $"{name} delivers nothing, because history that it needs is gone: {status.Reason}",
                 $"Run 'raftctl subscription replay {name}' with --from 0 for all rows, or with --from now."
             );
         }
@@ -66,8 +66,8 @@ internal static class SubscriptionChecks
         {
             yield return Found(
                 Severity.Warning,
-                $"{name} has had no success for {SubscriptionText.Time(failing)}: {status.LastFailure}",
-                $"Mend the receiver or the workers. 'raftctl subscription resume {name}' then retries at once."
+                $"{name} has had no successful delivery for {SubscriptionText.Time(failing)}: {status.LastFailure}",
+                $"Fix the webhook receiver or the workers. 'raftctl subscription resume {name}' then retries at once."
             );
         }
         else if (status.Lag.Seconds > MaxLagSeconds)
@@ -83,8 +83,10 @@ internal static class SubscriptionChecks
         {
             yield return Found(
                 Severity.Critical,
-                $"{name} loses history in {SubscriptionText.Time(Math.Max(0, held.LimitSeconds - held.Seconds))}",
-                "Let it catch up, or raise its hold. See docs/runbooks/RaftClusterSubscriptionHoldEnding.md"
+                $"{name} will lose undelivered changes to compaction in "
+                    + $"{SubscriptionText.Time(Math.Max(0, held.LimitSeconds - held.Seconds))}",
+                "Let the subscription catch up, or raise its 'hold', the time for which history is "
+                    + "retained for it. See docs/runbooks/RaftClusterSubscriptionHoldEnding.md"
             );
         }
 

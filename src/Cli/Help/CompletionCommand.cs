@@ -14,7 +14,7 @@ internal static class CompletionCommand
 {
     private const string Bash = """
         # raftctl completion for bash. Now: source <(raftctl completion bash)
-        # For good: raftctl completion bash > ~/.local/share/bash-completion/completions/raftctl
+        # Install: raftctl completion bash > ~/.local/share/bash-completion/completions/raftctl
         _raftctl()
         {
             local IFS=$'\n' word="${COMP_WORDS[COMP_CWORD]}"
@@ -27,7 +27,7 @@ internal static class CompletionCommand
     private const string Zsh = """
         #compdef raftctl
         # raftctl completion for zsh. Now: source <(raftctl completion zsh)
-        # For good: raftctl completion zsh > a file _raftctl in a folder of $fpath
+        # Install: raftctl completion zsh > a file _raftctl in a directory of $fpath
         _raftctl()
         {
             local -a found
@@ -39,7 +39,7 @@ internal static class CompletionCommand
         """;
 
     private const string Fish = """
-        # raftctl completion for fish. For good: raftctl completion fish > ~/.config/fish/completions/raftctl.fish
+        # raftctl completion for fish. Install: raftctl completion fish > ~/.config/fish/completions/raftctl.fish
         function __raftctl_suggest
             raftctl "[suggest:"(commandline -C)"]" (commandline | string collect) 2>/dev/null | string match -v '/*'
         end
@@ -48,7 +48,7 @@ internal static class CompletionCommand
         """;
 
     private const string PowerShell = """
-        # raftctl completion for PowerShell. For good: raftctl completion powershell >> $PROFILE
+        # raftctl completion for PowerShell. Install: raftctl completion powershell >> $PROFILE
         Register-ArgumentCompleter -Native -CommandName raftctl -ScriptBlock {
             param($word, $line, $at)
             raftctl "[suggest:$at]" "$line" 2>$null | Where-Object { $_ -like "$word*" -and $_ -notlike '/*' } |
@@ -62,7 +62,7 @@ internal static class CompletionCommand
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish", "powershell");
         var command = new Command(
             "completion",
-            "Prints the script by which a shell completes commands, options, tables, columns and indexes."
+            "Prints a shell completion script for commands, options, tables, columns and indexes."
         )
         {
             shell,

@@ -112,19 +112,19 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
     private static string[] ExitCodesOf(string path) =>
         path switch
         {
-            "doctor" => ["0  nothing is to be done", "1  warnings", "2  something critical, or a wrong command line"],
+            "doctor" => ["0  no action is needed", "1  warnings", "2  critical findings, or a wrong command line"],
             "backup list" or "backup verify" or "backup restore" =>
             [
-                "0  done, or sound                      5  the disk or the bucket fails",
+                "0  done, or valid                      5  the disk or the bucket fails",
                 "2  wrong command line, key or target   6  the disk is full",
-                "3  a folder or file can't be used      7  a backup is damaged",
+                "3  unusable directory or file          7  a backup is corrupt",
             ],
             _ =>
             [
                 "0  done                                4  no node reached, or no leader",
                 "1  no such row, table, lease or lock   5  outcome unknown",
                 "2  wrong command line                  6  rejected",
-                "3  precondition failed                 7  trouble on this machine",
+                "3  precondition failed                 7  local error",
                 "                                       9  applied, but not on every disk yet",
                 "'raftctl exit-codes' lists all of them.",
             ],

@@ -27,9 +27,9 @@ internal static class Overview
         (
             "Tables and changes",
             [
-                ("table", "Make, change, list, share and drop tables"),
+                ("table", "Create, change, list, share and drop tables"),
                 ("row", "Read and write the JSON rows of a table"),
-                ("index", "Make, list, verify and drop the indexes of a table"),
+                ("index", "Create, list, verify and drop the indexes of a table"),
                 ("conflict", "Show and resolve conflicting versions of rows"),
                 ("watch", "Follow changes as they happen"),
                 ("subscription", "Deliver changes to consumers and webhooks"),
@@ -40,7 +40,7 @@ internal static class Overview
             [
                 ("lease", "Grant, list, renew and revoke leases"),
                 ("lock", "Run a command under a lock; list and release locks"),
-                ("elect", "Run a command while it is the elected leader"),
+                ("elect", "Win an election, then run a command as its leader"),
             ]
         ),
         (
@@ -49,23 +49,23 @@ internal static class Overview
                 ("up", "Run a cluster on this machine until Ctrl-C"),
                 ("status", "Show each member's role, lag and disk"),
                 ("member", "List, add, promote and remove members"),
-                ("placement", "Pause and resume the moves of partitions"),
-                ("leader", "Show the leader, or hand the leadership over"),
+                ("placement", "Pause and resume rebalancing of sharded tables"),
+                ("leader", "Show the leader, or transfer the leadership"),
                 ("failover", "Make a node the leader when there is none"),
                 ("node", "Drain a node for maintenance"),
                 ("site", "Link clusters that share tables"),
-                ("token", "Make, list and revoke tokens"),
+                ("token", "Create, list and revoke tokens"),
                 ("issuer", "Let users sign in with JWTs"),
-                ("whoami", "Show the rights of your token"),
+                ("whoami", "Show the permissions of your token"),
                 ("device", "List and forget devices that work offline"),
-                ("cert", "Make certificates for nodes and clients"),
+                ("cert", "Create certificates for nodes and clients"),
             ]
         ),
         (
             "Upkeep",
             [
                 ("backup", "Save, verify and restore backups"),
-                ("undo", "Bring a table or a prefix back as it was"),
+                ("undo", "Revert a table or a prefix to an earlier state"),
                 ("compact", "Drop old history"),
                 ("rolling-restart", "Restart the nodes one after the other"),
                 ("upgrade", "Finish an upgrade"),
@@ -73,7 +73,7 @@ internal static class Overview
                 ("top", "Show the slowest requests and the busiest keys"),
                 ("bundle", "Collect what a bug report needs in one file"),
                 ("log", "Read a node's Raft log from its disk"),
-                ("recover", "Rebuild a cluster that has lost its majority for good"),
+                ("recover", "Recover a cluster from a permanent loss of quorum"),
                 ("completion", "Print the completion script for a shell"),
                 ("exit-codes", "List all exit codes"),
             ]
@@ -83,15 +83,15 @@ internal static class Overview
     private const string Ending = """
         Options:
           -e, --endpoints <urls>  The nodes (RAFT_ENDPOINTS; default: those of 'up')
-          --token-file <file>     Your token (RAFT_TOKEN_FILE, or itself in RAFT_TOKEN)
+          --token-file <file>     Your token file (RAFT_TOKEN_FILE; or set RAFT_TOKEN)
           --ca <file>             The CAs that signed the nodes' certificates (RAFT_CA)
           --cert <file>           Your certificate (RAFT_CERT)
-          --cert-key <file>       Its key (RAFT_CERT_KEY)
+          --cert-key <file>       Its private key (RAFT_CERT_KEY)
           --session-file <file>   Keeps a session between commands (RAFT_SESSION_FILE)
           --read-from <nodes>     leader, nearest or listed (RAFT_READ_FROM)
-          --hedge-writes          Resend late writes through a load balancer
+          --hedge-writes          Resend slow writes through a load balancer
           --json                  Print JSON, for programs
-          --timeout <time>        How long to try, as 500ms or 1m (default: 10s)
+          --timeout <time>        How long to try, e.g. 500ms or 1m (default: 10s)
           -?, -h, --help          Show help; after a command, its options and examples
           --version               Show the version
 

@@ -91,8 +91,8 @@ internal static class ParseErrors
     internal static string? WarningOf(ParseResult parsed) =>
         (
             from found in OptionLikeArguments(parsed)
-            select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, "
-                + $"write it after '--'."
+            select $"'{found.Word}' is not an option here, so it is treated as the "
+                + $"{found.Place}. If you mean that, write it after '--'."
         ).FirstOrDefault();
 
     /// <summary>Returns an error if the command line would lose its value; otherwise null.</summary>
@@ -119,8 +119,8 @@ internal static class ParseErrors
     /// <summary>The error for the first word that looks like an option and is none; null if there is none.</summary>
     private static string? MistypedOption(ParseResult parsed) =>
         OptionLikeArguments(parsed).FirstOrDefault().Word is { } unknown
-            ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it is a key or a value, write it "
-                + $"behind '--'."
+            ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it "
+                + "is a key or a value, write it after '--'."
             : null;
 
     /// <summary>The error for a script's <c>put key "$value"</c> whose value is <c>-h</c>; otherwise null.</summary>
@@ -166,16 +166,17 @@ internal static class ParseErrors
         if (!isOption && command.Subcommands.Count == 0)
         {
             var table = command.Options.Any(option => option.Name == "--table")
-                ? $"--table {word} takes that table, and "
+                ? $"--table {word} selects that table, and "
                 : "";
             return command.Options.Any(option => option.Name == "--prefix")
-                ? $"'{path}' does not accept '{word}'; {table}--prefix {word} takes the keys with that prefix"
-                : $"'{path}' does not accept '{word}'; text with spaces goes into quotes";
+                ? $"'{path}' does not accept '{word}'; {table}--prefix {word} selects the keys with that prefix"
+                : $"'{path}' does not accept '{word}'; put text with spaces in quotes";
         }
 
         if (word == "--table" && path is "raftctl get" or "raftctl put" or "raftctl delete" or "raftctl list")
         {
-            return $"'{path}' is for the keys of kv; for a table, write 'raftctl row {command.Name} TABLE'";
+            return $"'{path}' works only on the key-value table kv; for another table, "
+                + $"write 'raftctl row {command.Name} TABLE'";
         }
 
         var names = isOption
@@ -246,9 +247,9 @@ internal static class ParseErrors
         {
             { IsEnum: true } => "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant(),
             _ when type == typeof(bool) => "true or false",
-            _ => "an integer, as 1000",
+            _ => "an integer, such as 1000",
         };
-        return $"{name} is {expected}, not '{(words is [.., var last] ? last.Value : "")}'";
+        return $"{name} must be {expected}, not '{(words is [.., var last] ? last.Value : "")}'";
     }
 
     /// <summary>The case-insensitive edit distance, counting a swap of adjacent letters as one edit.</summary>

@@ -45,9 +45,9 @@ internal static class CommandWords
         {
             if (!Utf8.IsValid(rawWords[at]))
             {
-                return $"word {at - programWordCount + 1} of the command line is not UTF-8, "
-                    + $"as '{words[at - programWordCount]}' shows it; "
-                    + $"a value's bytes can come from a file ('@file') or standard input ('-')";
+                return $"argument {at - programWordCount + 1} of the command line is not UTF-8 "
+                    + $"('{words[at - programWordCount]}'); pass a binary value in a file ('@file') or on "
+                    + "standard input ('-')";
             }
         }
 

@@ -37,7 +37,7 @@ internal static class EndpointPath
         var correctUrl = endpoint.GetLeftPart(UriPartial.Authority);
         if (parts is ["ui"] || endpoint.Fragment.Length > 0)
         {
-            return $"the endpoint {endpoint} is the address of a web page: write {correctUrl}.";
+            return $"the endpoint {endpoint} is the address of a web page: use {correctUrl}.";
         }
 
         // A proxy's path may start with /v1 too, so only /v1 alone or before a resource of the API is an error.
@@ -49,7 +49,7 @@ internal static class EndpointPath
             return null;
         }
 
-        var error = $"the endpoint {endpoint} has a path of the API in it: write {correctUrl}.";
+        var error = $"the endpoint {endpoint} must not include an API path: use {correctUrl}.";
         if (!path.StartsWith(Rows, StringComparison.Ordinal))
         {
             return error;
@@ -59,9 +59,8 @@ internal static class EndpointPath
         // "app/v1/kv/a".
         var begins = Uri.UnescapeDataString((path[Rows.Length..] + Rows + "/").TrimStart('/'));
         return error
-            + $"\nRows that were written with it have keys that begin with {begins}. "
-            + $"This copies them to where they belong:\n"
-            + $"  raftctl list --prefix '{begins}' --json -e {correctUrl} | raftctl import - --prefix "
-            + $"'{begins}' --to '' -e {correctUrl}";
+            + $"\nRows that were written with this endpoint have keys that begin with {begins}. This command "
+            + $"copies them to the intended keys:\n  raftctl list --prefix '{begins}' --json -e {correctUrl} | "
+            + $"raftctl import - --prefix '{begins}' --to '' -e {correctUrl}";
     }
 }

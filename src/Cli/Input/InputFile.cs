@@ -15,7 +15,7 @@ internal static class InputFile
     {
         if (Directory.Exists(name))
         {
-            throw new IOException($"{name} is a folder: name a file in it.");
+            throw new IOException($"{name} is a directory: specify a file.");
         }
 
         try

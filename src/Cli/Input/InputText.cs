@@ -23,7 +23,7 @@ internal static class InputText
         if (first is [0x1F, 0x8B, ..])
         {
             throw new InvalidDataException(
-                "the file is compressed: unpack it first, as 'gunzip -c FILE | raftctl …' does"
+                "the file is compressed: unpack it first, for example with 'gunzip -c FILE | raftctl …'"
             );
         }
 

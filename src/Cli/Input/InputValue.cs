@@ -39,8 +39,8 @@ internal static class InputValue
         {
             // Warn even with --json, which may itself be the value that was mistaken for an option.
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: the {argument.Name} is empty, as standard input was; '' or '-' says that you mean it. "
-                    + $"A {argument.Name} that begins with a dash goes after '--'."
+                $"raftctl: the {argument.Name} is empty, because standard input was empty; pass '' or '-' if "
+                    + $"that is intended. A {argument.Name} that begins with a dash goes after '--'."
             );
         }
 
@@ -131,7 +131,9 @@ internal static class InputValue
             using var json = JsonDocument.Parse(bytes, _lenient);
             return json.RootElement.ValueKind is JsonValueKind.Object
                 ? Strict(bytes, json.RootElement)
-                : throw new ArgumentException($"{what} is a JSON object, not {Named(json.RootElement.ValueKind)}.");
+                : throw new ArgumentException(
+                    $"{what} must be a JSON object, not {Named(json.RootElement.ValueKind)}."
+                );
         }
         catch (JsonException malformed)
         {
@@ -192,7 +194,7 @@ internal static class InputValue
             JsonValueKind.String => "a string",
             JsonValueKind.Number => "a number",
             JsonValueKind.Null => "null",
-            _ => "a truth value",
+            _ => "a boolean",
         };
 }
 

@@ -26,7 +26,7 @@ internal static class JsonErrorText
         // a byte-order mark starts with 0xEF.
         if (what.StartsWith("'0xE2'", StringComparison.Ordinal))
         {
-            what = "a typographic character, as the quotes “ and ” are, where JSON has \" alone";
+            what = "found a typographic character, such as the quotes “ and ”; JSON allows only the straight quote \"";
         }
         else if (what.StartsWith("'0xEF'", StringComparison.Ordinal))
         {
@@ -35,6 +35,6 @@ internal static class JsonErrorText
 
         return malformed is { LineNumber: { } line, BytePositionInLine: { } position }
             ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {position + 1}, is not JSON: {what}")
-            : $"no JSON: {what}";
+            : $"invalid JSON: {what}";
     }
 }

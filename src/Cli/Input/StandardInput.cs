@@ -16,7 +16,7 @@ internal sealed class StandardInput(Stream? input) : SequentialStream
         input is not null
             ? input.Read(buffer)
             : throw new IOException(
-                "standard input is closed: name a value, '@file', or '</dev/null' for an empty one."
+                "standard input is closed: specify a value, '@file', or '</dev/null' for an empty one."
             );
 
     /// <inheritdoc/>

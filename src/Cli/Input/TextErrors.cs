@@ -23,8 +23,8 @@ internal static class TextErrors
         line += bytes[..at].Count((byte)'\n');
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"line {line} is not UTF-8 (byte 0x{bytes[at]:X2}): save the file as UTF-8, "
-                + $"or convert it with 'iconv -f windows-1252 -t utf-8', if that is what it is"
+            $"line {line} is not UTF-8 (byte 0x{bytes[at]:X2}): save the file as UTF-8, or convert it "
+                + $"with 'iconv -f windows-1252 -t utf-8', if that is its encoding"
         );
     }
 }

@@ -35,7 +35,7 @@ internal static class ArchiveText
     /// </summary>
     internal static string? LeaderlessAge(BackupStatus backup) =>
         backup is { ArchiveLagSeconds: not null, LeaderlessTables: > 0, At: { } at }
-            ? $"has the tables without a leader only as they were at {at:u}"
+            ? $"has the leaderless tables only as they were at {at:u}"
                 + (backup.Next is { } next ? $", until the next backup at {next:u}" : "")
             : null;
 

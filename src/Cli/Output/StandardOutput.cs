@@ -82,7 +82,7 @@ internal sealed class StandardOutput : SequentialStream
             // Distinguish output that was closed before this write from a reader that has left just now.
             throw wasUnread
                 ? new OutputException("standard output is closed", inner: null)
-                : new ReaderLeftException("standard output was closed before its end");
+                : new ReaderLeftException("standard output was closed before all output was written");
         }
     }
 

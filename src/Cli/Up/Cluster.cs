@@ -93,7 +93,7 @@ internal sealed class Cluster : IAsyncDisposable
             {
                 throw new UpRejectedException(
                     $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: "
-                        + $"{_layout.Nodes[0].Log} and its siblings."
+                        + $"{_layout.Nodes[0].Log} and those of the other nodes."
                 );
             }
 

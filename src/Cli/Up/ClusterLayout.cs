@@ -77,7 +77,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         )
         {
             throw new UpRejectedException(
-                $"{folder} is not empty and was not made by 'raftctl up'; choose another folder with --data."
+                $"{folder} is not empty and was not created by 'raftctl up'; choose another directory with --data."
             );
         }
 
@@ -131,11 +131,11 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             var read = JsonSerializer.Deserialize(File.ReadAllBytes(file), CliJson.Default.LayoutFile);
             return read is { Format: Format, Nodes.Count: > 0, Cluster: not null }
                 ? new ClusterLayout(folder, read.Cluster, [.. read.Nodes.Select(node => LayoutOf(folder, node))])
-                : throw new UpRejectedException($"{file} is of another version of raftctl.");
+                : throw new UpRejectedException($"{file} was written by another version of raftctl.");
         }
         catch (Exception broken) when (broken is JsonException or UriFormatException or FormatException)
         {
-            throw new UpRejectedException($"{file} is damaged: {broken.Message}");
+            throw new UpRejectedException($"{file} is corrupt: {broken.Message}");
         }
     }
 
@@ -147,8 +147,8 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         if (options.Nodes is { } count && count != layout.Nodes.Length)
         {
             throw new UpRejectedException(
-                $"{layout.Folder} holds a cluster of {layout.Nodes.Length} nodes, not {count}; "
-                    + "leave --nodes out to reuse it, or choose another folder with --data."
+                $"{layout.Folder} holds a cluster of {layout.Nodes.Length} nodes, not {count}; leave "
+                    + "--nodes out to reuse it, or choose another directory with --data."
             );
         }
 
@@ -157,8 +157,8 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         return (options.HttpPort ?? http) == http && (options.PeerPort ?? peer) == peer
             ? layout
             : throw new UpRejectedException(
-                $"{layout.Folder} holds a cluster with HTTP from port {http} and peers from port {peer}; "
-                    + "leave --http-port and --peer-port out to reuse it, or choose another folder with --data."
+                $"{layout.Folder} holds a cluster with HTTP from port {http} and peers from port {peer}; leave "
+                    + "--http-port and --peer-port out to reuse it, or choose another directory with --data."
             );
     }
 

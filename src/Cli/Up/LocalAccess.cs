@@ -13,19 +13,20 @@ internal sealed class LocalAccess
 {
     private readonly Option<string?> _tokenFile = new("--admin-token-file")
     {
-        Description = "The nodes require tokens, and this file has the administrator's. A missing file is created.",
+        Description = "Enables authentication, with the administrator's token in this file. A missing file is created.",
         HelpName = "file",
     };
 
     private readonly Option<string?> _origins = new("--allow-origin")
     {
-        Description = "The origins whose web pages may use the nodes, as http://localhost:5173, with commas between.",
+        Description =
+            "The origins whose web pages may call the nodes (CORS), comma separated, such as http://localhost:5173.",
         HelpName = "origins",
     };
 
     private readonly Option<string?> _issuers = new("--issuer-allow")
     {
-        Description = "The hosts from which the nodes may fetch the keys of issuers, with commas between.",
+        Description = "The hosts from which the nodes may fetch the signing keys of JWT issuers, comma separated.",
         HelpName = "hosts",
     };
 

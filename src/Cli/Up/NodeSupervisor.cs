@@ -63,7 +63,7 @@ internal sealed class NodeSupervisor(
                 if (!restarts || ProcessEnd.IsPermanent(code))
                 {
                     Phase = Phase.Down;
-                    var why = restarts ? "starting it again would end the same way" : "--no-restart";
+                    var why = restarts ? "a restart would fail in the same way" : "--no-restart";
                     await events.WriteAsync(new UpEvent.GivenUp(layout.Id, why), stop);
                     return;
                 }

@@ -27,8 +27,8 @@ internal static class Ports
         catch (SocketException taken)
         {
             throw new UpRejectedException(
-                $"port {port}, which {node.Id} needs, can't be listened on: {taken.Message}. "
-                    + $"Stop what uses it, or start another cluster with {option} and --data."
+                $"port {port}, which {node.Id} needs, can't be listened on: {taken.Message}. Stop the process "
+                    + $"that uses it, or start another cluster with {option} and --data."
             );
         }
     }

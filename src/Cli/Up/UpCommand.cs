@@ -14,39 +14,39 @@ internal static class UpCommand
     {
         var nodes = new Option<int?>("--nodes", "-n")
         {
-            Description = "How many nodes. Default: 3, or what the folder holds.",
+            Description = "The number of nodes. Default: 3, or the size of the cluster that already exists in --data.",
             HelpName = "count",
         };
         var replicas = new Option<int?>("--replicas")
         {
-            Description = "How many read replicas run besides the nodes, on the next ports. Default: 0.",
+            Description = "The number of read replicas to run in addition to the nodes, on the next ports. Default: 0.",
             HelpName = "count",
         };
         var data = new Option<string>("--data")
         {
-            Description = "The folder for the nodes' data and logs. The same folder continues the same cluster.",
+            Description = "The directory for the nodes' data and logs. Reusing a directory restarts the same cluster.",
             HelpName = "folder",
             DefaultValueFactory = _ => "./data",
         };
         var http = new Option<int?>("--http-port")
         {
-            Description = "The first node's HTTP port; the others follow. Default: 8001.",
+            Description = "The first node's HTTP port; the other nodes use the next ports. Default: 8001.",
             HelpName = "port",
         };
         var peer = new Option<int?>("--peer-port")
         {
-            Description = "The first node's peer port; the others follow. Default: 7001.",
+            Description = "The first node's peer port; the other nodes use the next ports. Default: 7001.",
             HelpName = "port",
         };
         var site = new Option<string?>("--site")
         {
-            Description = "The cluster's name among others that share tables with it.",
+            Description = "The cluster's site name, which identifies it to other clusters that share tables with it.",
             HelpName = "name",
         };
         var noRestart = new Option<bool>("--no-restart") { Description = "Does not restart a node that dies." };
         var logLevel = new Option<string>("--log-level")
         {
-            Description = "How much the nodes write into <data>/<node>/node.log.",
+            Description = "The log level of the nodes, which log to <data>/<node>/node.log.",
             HelpName = "level",
             DefaultValueFactory = _ => "info",
         };
@@ -67,12 +67,12 @@ internal static class UpCommand
         {
             if (result.Given(nodes) is < 1 or > MaxNodes)
             {
-                result.AddError($"--nodes is 1 to {MaxNodes}.");
+                result.AddError($"--nodes must be from 1 to {MaxNodes}.");
             }
 
             if (result.Given(replicas) is < 0 or > MaxReplicas)
             {
-                result.AddError($"--replicas is 0 to {MaxReplicas}.");
+                result.AddError($"--replicas must be from 0 to {MaxReplicas}.");
             }
 
             // Each further node takes the next port, so the first port must leave space for all of them.
@@ -80,7 +80,7 @@ internal static class UpCommand
             {
                 if (result.Given(port) is < 1 or > ushort.MaxValue - MaxNodes)
                 {
-                    result.AddError($"{port.Name} is 1 to {ushort.MaxValue - MaxNodes}.");
+                    result.AddError($"{port.Name} must be from 1 to {ushort.MaxValue - MaxNodes}.");
                 }
             }
         });

@@ -40,7 +40,7 @@ internal sealed class ClientCertificate(string certificate, string key)
         catch (CryptographicException unfit)
         {
             throw new IOException(
-                $"{certificate} and {key} are no certificate with its key in PEM: {unfit.Message}",
+                $"{certificate} and {key} are not a PEM certificate and its private key: {unfit.Message}",
                 unfit
             );
         }

@@ -27,7 +27,7 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
     {
         if (presented is not X509Certificate2 certificate)
         {
-            return "The server shows no certificate";
+            return "The server presented no certificate";
         }
 
         if (ChainError(certificate, chain, errors) is { } error)
@@ -69,7 +69,7 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         var errors = (chain?.ChainStatus ?? []).Select(status => status.Status).Distinct().ToList();
         if (errors is not [X509ChainStatusFlags.NotTimeValid])
         {
-            return $"is by no authority that is known here: {string.Join(", ", errors)}";
+            return $"is signed by no authority that this client trusts: {string.Join(", ", errors)}";
         }
 
         var certificates = chain!.ChainElements.Select(element => element.Certificate).ToList();
@@ -107,6 +107,6 @@ internal sealed class AuthoritiesFile(string path)
         PemFile.Read(TextFile.ReadBytes(path)).Certificates is { Count: > 0 } read
             ? read
             : throw new IOException(
-                $"{path} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on."
+                $"{path} contains no certificate: expected PEM, starting with -----BEGIN CERTIFICATE-----."
             );
 }

@@ -113,5 +113,5 @@ internal sealed class TokenFile(string path, TimeProvider time)
 
     /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
     internal static string Read(string path) =>
-        TokenLines.Of(TextFile.Read(path)).FirstOrDefault().Text ?? throw new IOException($"{path} holds no token.");
+        TokenLines.Of(TextFile.Read(path)).FirstOrDefault().Text ?? throw new IOException($"{path} contains no token.");
 }

@@ -108,12 +108,12 @@ public sealed record BackupInfo
 
         if (format is < 1 or > Format)
         {
-            throw new InvalidDataException($"it is of format {format}; this version reads 1 to {Format}");
+            throw new InvalidDataException($"it has backup format {format}; this version reads formats 1 to {Format}");
         }
 
         if (length is < 2 or > MaximumHeader)
         {
-            throw new InvalidDataException("it is damaged: its header has an impossible length");
+            throw new InvalidDataException("it is corrupt: its header has an impossible length");
         }
 
         return FixedBytes + length + HashBytes;
@@ -125,13 +125,13 @@ public sealed record BackupInfo
         var json = start[FixedBytes..^HashBytes];
         if (!SHA256.HashData(start[..^HashBytes]).AsSpan().SequenceEqual(start[^HashBytes..]))
         {
-            throw new InvalidDataException("it is damaged: its header does not have the checksum that follows it");
+            throw new InvalidDataException("it is corrupt: its header does not match its checksum");
         }
 
         try
         {
             return JsonSerializer.Deserialize(json, ClientJson.Default.BackupInfo)
-                ?? throw new JsonException("it is null");
+                ?? throw new JsonException("the header is JSON null");
         }
         catch (JsonException unread)
         {

@@ -91,12 +91,12 @@ internal sealed class BackupStream : IDisposable
         var fileHash = _content.GetHashAndReset();
         if (Info is not { } info || _byteBeforeTail != EndMark || !content.AsSpan().SequenceEqual(_tail))
         {
-            throw new InvalidDataException("it is incomplete: it does not end with the checksum of what is before");
+            throw new InvalidDataException("it is incomplete: it does not end with the checksum of its contents");
         }
 
         return digest is null || digest.AsSpan().SequenceEqual(fileHash)
             ? new BackupResult(info, Length, fileHash)
-            : throw new InvalidDataException("what came is not what the node sent: the checksums differ");
+            : throw new InvalidDataException("the received data is not what the node sent: the checksums differ");
     }
 
     /// <inheritdoc/>

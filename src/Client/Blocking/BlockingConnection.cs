@@ -93,7 +93,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         var status = ReadLine().Split(' ', 3);
         if (status is not ["HTTP/1.1" or "HTTP/1.0", { Length: 3 } digits, ..])
         {
-            throw new IOException("The response is no HTTP.");
+            throw new IOException("The response is not valid HTTP.");
         }
 
         var code = (HttpStatusCode)Number(digits, NumberStyles.None);

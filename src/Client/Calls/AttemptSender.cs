@@ -318,7 +318,7 @@ internal sealed class AttemptSender(
             // .NET distinguishes this case only by its message.
             AuthenticationException { Message: var text }
                 when text.Contains("corrupted frame", StringComparison.Ordinal) =>
-                "that port speaks no TLS, so its address begins with http://",
+                "that port speaks no TLS, so its address must begin with http://",
             var cause => cause.Message,
         };
 }

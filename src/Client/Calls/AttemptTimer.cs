@@ -163,7 +163,7 @@ internal sealed class AttemptTimer : IDisposable
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
         if (isWatched && ShouldAbandonNode(lastProgressAt, toleratedPause))
         {
-            Reason = "it fell silent, or is cut off from the others";
+            Reason = "the node is unresponsive, or is partitioned from the others";
             End();
             return;
         }

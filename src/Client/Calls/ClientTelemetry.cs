@@ -40,7 +40,7 @@ internal sealed partial class ClientTelemetry
         _leaderChanges = meter.CreateCounter<long>(
             "raftcluster.client.leader_changes",
             "{change}",
-            "How often responses named another leader."
+            "How often responses reported a change of leader."
         );
     }
 

@@ -268,7 +268,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
     private static Attempt.NotSent MustStayBatched() =>
         new(
             "it rejected the batch that contained this request",
-            new InvalidOperationException("the key may be of a batch's item")
+            new InvalidOperationException("the idempotency key may already be bound to an item of a batch")
         );
 
     /// <summary>Adopts the session token of a restored cluster that has rejected the client's token.</summary>
@@ -462,7 +462,8 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             {
                 Status = (int)HttpStatusCode.PreconditionFailed,
                 Code = RetryPolicy.FencedCode,
-                Detail = "the cluster was restored since the lock was granted, which ended the hold; nothing changed",
+                Detail =
+                    "the cluster was restored since the lock was granted, which released the lock; nothing changed",
             };
         }
 

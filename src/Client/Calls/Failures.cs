@@ -94,7 +94,7 @@ internal sealed class Failures
     {
         if (_last.Values.Any(attempt => attempt is Attempt.Responded))
         {
-            return "No node served it: ";
+            return "No node served the request: ";
         }
 
         if (MayBeScanning && _last.Values.Any(attempt => attempt is Attempt.Lost { Reason: AttemptTimer.TimedOut }))

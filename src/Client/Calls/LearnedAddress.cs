@@ -70,7 +70,8 @@ internal sealed class LearnedAddress(AddressBook.Endpoint source, TimeProvider t
         Exception cause = ClusterIdentity.Of(shown) is { } other
             ? new InvalidDataException($"it belongs to another cluster, {other.Id:x16}")
             : new HttpRequestException(
-                "it does not respond as a member of a cluster; if it waits to join, use it as an endpoint to see why"
+                "it does not respond as a member of a cluster; if it is waiting to "
+                    + "join, use it as an endpoint to see why"
             );
         return new(cause.Message, cause);
     }

@@ -240,7 +240,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         fence.ToString() is { Length: > 0 } text
             ? text
             : throw new ArgumentException(
-                "A fence names a lock and a number from 1, as a handle's does.",
+                "A fence must have a lock name and a number of at least 1. Use the Fence of a lock handle.",
                 nameof(fence)
             );
 
@@ -298,7 +298,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         }
         catch (JsonException broken)
         {
-            throw Malformed(expected ?? "JSON of another shape", outcome, broken);
+            throw Malformed(expected ?? "JSON of the expected structure", outcome, broken);
         }
     }
 
@@ -307,5 +307,11 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         string missing,
         Outcome outcome = Outcome.Unspecified,
         Exception? inner = null
-    ) => new($"The response is not a RaftCluster node's: it should have {missing}.", outcome, endpoint: null, inner);
+    ) =>
+        new(
+            $"The response does not look like one from a RaftCluster node: it should have {missing}.",
+            outcome,
+            endpoint: null,
+            inner
+        );
 }

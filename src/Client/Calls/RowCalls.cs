@@ -67,7 +67,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         options ??= WriteOptions.Default;
         if (options is { TimeToLive: not null, Lease: not null })
         {
-            throw new ArgumentException("A row has a time to live or a lease, not both.", nameof(options));
+            throw new ArgumentException("A row can have a time to live or a lease, not both.", nameof(options));
         }
 
         var query = options switch
@@ -165,7 +165,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         }
 
         return dispatcher.Options.RejectEmptyPrefix
-            ? throw new ArgumentException("The prefix is empty. DeleteAllAsync deletes every row.", nameof(prefix))
+            ? throw new ArgumentException(
+                "The prefix must not be empty. To delete every row, use DeleteAllAsync.",
+                nameof(prefix)
+            )
             : DeleteAllAsync(options, cancellation);
     }
 
@@ -341,7 +344,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         if (response.Status is HttpStatusCode.PreconditionFailed && requests.ThrowsOnRejection(options))
         {
             throw new WriteRefusedException(
-                $"The precondition ({options.When}) does not hold of the row '{key}'.",
+                $"The precondition ({options.When}) does not hold for the row '{key}'.",
                 response.Headers.ETag
             );
         }
@@ -404,7 +407,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     private static WriteOptions RequireNoExpiry(WriteOptions options) =>
         options is { TimeToLive: null, Lease: null }
             ? options
-            : throw new ArgumentException("Only a put gives a row a time to live or a lease.", nameof(options));
+            : throw new ArgumentException("A time to live or a lease can be set only by a put.", nameof(options));
 
     private static string TtlQuery(TimeSpan? time) =>
         time is not { } ttl ? "" : $"?ttl={(ttl == Timeout.InfiniteTimeSpan ? "never" : WireNames.Of(ttl))}";

@@ -41,7 +41,8 @@ internal static class RowUpdate
         if (options.When != Precondition.None || options.Idempotency.IsGiven || options.Durability != Durability.Quorum)
         {
             throw new ArgumentException(
-                "An update chooses its own precondition, idempotency keys and durability.",
+                "The options of an update must not set a precondition, an idempotency key "
+                    + "or a durability: the update sets those itself.",
                 nameof(options)
             );
         }
@@ -131,5 +132,5 @@ internal static class RowUpdate
 
     internal static JsonObject Columns<T>(T value, JsonTypeInfo<T> type) =>
         JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type)) as JsonObject
-        ?? throw new JsonException("A row of a table is a JSON object.");
+        ?? throw new JsonException("A row of a table must be a JSON object.");
 }

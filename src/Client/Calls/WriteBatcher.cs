@@ -114,7 +114,7 @@ internal sealed class WriteBatcher(
             cancellation.ThrowIfCancellationRequested();
             return isSent
                 ? new Attempt.Lost("no response in time", stopped)
-                : new Attempt.NotSent("no capacity for it in time", stopped);
+                : new Attempt.NotSent("the write timed out in the client's queue before it was sent", stopped);
         }
         catch (Exception failed)
             when (failed is HttpRequestException or IOException or OperationCanceledException && waiting.TryClaim())

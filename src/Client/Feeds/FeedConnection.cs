@@ -173,7 +173,14 @@ internal sealed class FeedConnection : IDisposable
             cancellation.ThrowIfCancellationRequested();
             return lastTimer is { WasIdleAtBalancer: true }
                 ? (null, null)
-                : (null, Lost(failed, timeoutReason: "the feed fell silent", errorPrefix: "the feed broke: "));
+                : (
+                    null,
+                    Lost(
+                        failed,
+                        timeoutReason: "the feed stopped responding",
+                        errorPrefix: "the feed's connection failed: "
+                    )
+                );
         }
     }
 

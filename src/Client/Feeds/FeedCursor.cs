@@ -28,7 +28,9 @@ public sealed record FeedCursor
     public static FeedCursor Parse(string text) =>
         TryParse(text, out var cursor)
             ? cursor
-            : throw new FormatException("A feed's cursor is a revision, an @ and the mark of its history.");
+            : throw new FormatException(
+                "The feed cursor is invalid: it must have the form REVISION@INCARNATION, as returned by a feed."
+            );
 
     /// <summary>Tries to parse the output of <see cref="ToString"/>, ignoring surrounding white space.</summary>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out FeedCursor? cursor)

@@ -38,7 +38,7 @@ internal abstract record FeedLine
         }
         catch (Exception other) when (other is KeyNotFoundException or InvalidOperationException or FormatException)
         {
-            throw new JsonException("not a line of a feed", other);
+            throw new JsonException("the response has a line that is not a change feed event", other);
         }
     }
 

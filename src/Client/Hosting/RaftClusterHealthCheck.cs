@@ -31,7 +31,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
         if (served is not null)
         {
             await stop.CancelAsync();
-            return HealthCheckResult.Healthy("A majority serves.", Data(served));
+            return HealthCheckResult.Healthy("A majority of the nodes is available.", Data(served));
         }
 
         // A token that may read no rows is a mistake in the setup, and not a degraded cluster. Its local probe still
@@ -39,7 +39,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
         var isTokenForbidden = failed is RaftClusterException { Code: "forbidden" };
         return (await localRead).Served is { } localSource && !isTokenForbidden
             ? HealthCheckResult.Degraded(
-                $"Only a node's replica can be read: " + $"{failed!.Message}",
+                $"Only local reads, which may be stale, are available: {failed!.Message}",
                 failed,
                 Data(localSource)
             )

@@ -19,8 +19,7 @@ internal static class SettingsEndpoints
                 && url.AbsolutePath.StartsWith(Rows, StringComparison.OrdinalIgnoreCase)
             )
             .Select(endpoint =>
-                $"{nameof(settings.Endpoints)}: {endpoint} has a path of the API in it, "
-                + $"so that every key begins with v1/kv/; "
-                + $"'raftctl get a -e {endpoint}' says how the rows are moved to where they belong"
+                $"{nameof(settings.Endpoints)}: {endpoint} includes an API path, so every key begins with "
+                + $"v1/kv/; 'raftctl get a -e {endpoint}' shows how to move the rows to the intended keys"
             );
 }

@@ -115,7 +115,9 @@ internal static class SettingsReader
         {
             if (!_setters.TryGetValue(key, out var set))
             {
-                errors.Add($"{path} is no setting; those are {string.Join(", ", _setters.Keys)}.");
+                errors.Add(
+                    $"{path} is no setting of the client; the valid settings are {string.Join(", ", _setters.Keys)}."
+                );
             }
             else if (!string.IsNullOrWhiteSpace(text))
             {
@@ -155,18 +157,18 @@ internal static class SettingsReader
     private static TimeSpan ParseTime(string text) =>
         text.Count(':') >= 2 && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time)
             ? time
-            : throw new FormatException("write hours, minutes and seconds, as 00:00:30.");
+            : throw new FormatException("expected hours, minutes and seconds, such as 00:00:30.");
 
     private static bool ParseBoolean(string text) =>
-        bool.TryParse(text, out var isOn) ? isOn : throw new FormatException("write true or false.");
+        bool.TryParse(text, out var isOn) ? isOn : throw new FormatException("expected true or false.");
 
     private static ReadFrom ParseReadFrom(string text) =>
         text.All(char.IsAsciiLetter) && Enum.TryParse<ReadFrom>(text, ignoreCase: true, out var from)
             ? from
-            : throw new FormatException("write Leader, Nearest or Listed.");
+            : throw new FormatException("expected Leader, Nearest or Listed.");
 
     private static Consistency ParseConsistency(string text) =>
         Enum.TryParse<Consistency>(text, ignoreCase: true, out var level)
             ? level
-            : throw new FormatException("write Linearizable, Session or Local.");
+            : throw new FormatException("expected Linearizable, Session or Local.");
 }

@@ -56,16 +56,17 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         if (options.ConnectTimeout > SettingsTimes.MaxDuration)
         {
             errors.Add(
-                $"{nameof(options.ConnectTimeout)} is {SettingsTimes.Describe(options.ConnectTimeout)}; "
-                    + $"it is at most {SettingsTimes.MaxDuration.Days} days."
+                $"{nameof(options.ConnectTimeout)} is "
+                    + $"{SettingsTimes.Describe(options.ConnectTimeout)}; it must be at most "
+                    + $"{SettingsTimes.MaxDuration.Days} days."
             );
         }
 
         if (options.Consistency is Consistency.Bounded or < Consistency.Linearizable or > Consistency.Local)
         {
             errors.Add(
-                $"{nameof(options.Consistency)} is Linearizable, Session or Local, "
-                    + $"not {options.Consistency}: a bound belongs to each read."
+                $"{nameof(options.Consistency)} must be Linearizable, Session or Local, not "
+                    + $"{options.Consistency}: bounded staleness can be set only on individual reads."
             );
         }
 
@@ -98,7 +99,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         {
             if (Timeouts.Of(time) <= TimeSpan.Zero)
             {
-                errors.Add($"{setting} is a time above zero, not {time}.");
+                errors.Add($"{setting} must be greater than zero, not {time}.");
             }
         }
     }

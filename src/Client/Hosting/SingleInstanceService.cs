@@ -93,7 +93,7 @@ public abstract partial class SingleInstanceService : BackgroundService
     [LoggerMessage(
         5,
         LogLevel.Warning,
-        "{Name} lost its lock or the cluster, and waits to acquire the lock again",
+        "{Name} lost its lock or its connection to the cluster, and waits to acquire the lock again",
         EventName = "Interrupted"
     )]
     private static partial void LogInterrupted(ILogger log, string name, Exception? cause);

@@ -56,7 +56,7 @@ public class LockClient
         {
             LockResult.Acquired acquired => acquired.Handle,
             LockResult.Held held => throw new LockHeldException(name, held),
-            var other => throw new InvalidOperationException($"no such result: {other}"),
+            var other => throw new InvalidOperationException($"unexpected lock result: {other}"),
         };
 
     /// <summary>

@@ -128,7 +128,7 @@ public abstract record LockResult
         internal string By =>
             (EscapedOwner, Since) switch
             {
-                (null, _) => " by another",
+                (null, _) => " by another owner",
                 (var owner, null) => $" by '{owner}'",
                 (var owner, { } since) => $" by '{owner}' since {since:yyyy-MM-dd'T'HH:mm:ss'Z'}",
             };

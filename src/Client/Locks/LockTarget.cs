@@ -25,7 +25,7 @@ internal static class LockTarget
             {
                 if (guard.Table != guards[0].Table)
                 {
-                    throw new ArgumentException("A lock guards rows of one table.", nameof(options));
+                    throw new ArgumentException("A lock can guard rows of only one table.", nameof(options));
                 }
 
                 _ = target
@@ -49,7 +49,10 @@ internal static class LockTarget
                 $"fence={fence}"
             ),
             { Owner: null, Fence: null, Force: true } => "force=true",
-            _ => throw new ArgumentException("A release names an owner, or a fence, or is by force.", nameof(release)),
+            _ => throw new ArgumentException(
+                "To release a lock, specify exactly one of Owner, Fence and Force.",
+                nameof(release)
+            ),
         };
         return $"{Of(name)}?{whose}" + (release.DropGuard ? "&guard=drop" : "");
     }

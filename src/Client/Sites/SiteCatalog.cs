@@ -179,7 +179,7 @@ public sealed class SiteCatalog
                 new Problem
                 {
                     Code = "conflict",
-                    Title = "This cluster is no site.",
+                    Title = "This cluster is not a site: it has no site name.",
                     Outcome = Outcome.NotApplied,
                 },
                 endpoint: null

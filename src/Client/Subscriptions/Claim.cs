@@ -177,7 +177,9 @@ internal sealed class Claim : IAsyncDisposable
             {
                 if (isBegun && !Stopping.IsCancellationRequested)
                 {
-                    _failed.Add(new Retry(id, After: null, "the worker left its loop at this event"));
+                    _failed.Add(
+                        new Retry(id, After: null, "the worker stopped iterating while it was handling this event")
+                    );
                 }
                 else
                 {

@@ -24,7 +24,11 @@ internal sealed class ClaimPoller
     {
         if (options.Most is < 1 or > 1000)
         {
-            throw new ArgumentOutOfRangeException(nameof(options), options.Most, "Most is from 1 to 1,000.");
+            throw new ArgumentOutOfRangeException(
+                nameof(options),
+                options.Most,
+                "Most, the maximum number of events to take, must be from 1 to 1,000."
+            );
         }
 
         _calls = calls;

@@ -114,7 +114,11 @@ public sealed partial class SubscriptionClient
             catch (Exception unread) when (unread is not OutOfMemoryException)
             {
                 // The constructors and converters of the caller's type may throw anything.
-                claim.Fail(taken.Id, after: null, $"the row is no {typeof(T).Name}: {unread.Message}");
+                claim.Fail(
+                    taken.Id,
+                    after: null,
+                    $"the row can't be deserialized as {typeof(T).Name}: {unread.Message}"
+                );
                 options?.OnUnreadable?.Invoke(taken, unread);
                 return null;
             }

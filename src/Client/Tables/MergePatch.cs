@@ -63,7 +63,7 @@ internal static class MergePatch
     internal static JsonObject Object<T>(T value, JsonTypeInfo<T> type) =>
         JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type)) as JsonObject
         ?? throw new ArgumentException(
-            $"A row is a JSON object, and {typeof(T).Name} is written as something else.",
+            $"A row must be a JSON object, but {typeof(T).Name} is not serialized as one.",
             nameof(value)
         );
 

@@ -48,7 +48,7 @@ internal static class Spelling
         {
             throw new JsonException(
                 $"{advice}, so no property would be read. Set PropertyNamingPolicy in the context's "
-                    + "JsonSourceGenerationOptions, as to CamelCase."
+                    + "JsonSourceGenerationOptions, for example to CamelCase."
             );
         }
     }

@@ -36,7 +36,7 @@ internal static class StatedSharing
         defined with
         {
             Kept = ["sites", .. defined.Kept],
-            Warnings = ["the table is still shared. To end that, state \"sites\":[]", .. defined.Warnings],
+            Warnings = ["the table is still shared. To stop sharing it, specify \"sites\":[]", .. defined.Warnings],
         };
 
     private static void Copy(string member, JsonObject? from, JsonObject to)

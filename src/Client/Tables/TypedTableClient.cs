@@ -307,7 +307,8 @@ public class TableClient<T>
         ArgumentNullException.ThrowIfNull(query);
         return query.KeysOnly
             ? throw new ArgumentException(
-                "Without their values rows can't be read as a type: list the table's Rows.",
+                "Rows that are listed without their values can't be deserialized. To "
+                    + "list only keys, use the table's untyped Rows.",
                 nameof(query)
             )
             : query;

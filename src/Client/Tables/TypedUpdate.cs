@@ -113,7 +113,9 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
             _optional = [];
             return read is null
                 ? json
-                : throw new JsonException("A row of a table is a JSON object. To write nothing, use TryUpdateAsync.");
+                : throw new JsonException(
+                    "A row of a table must be a JSON object. To write nothing, use TryUpdateAsync."
+                );
         }
 
         if (read is null)

@@ -104,7 +104,8 @@ public class Transaction
         if (options.When != Precondition.None || options is not { TimeToLive: null, Lease: null })
         {
             throw new ArgumentException(
-                "A transaction's conditions are its If, and its puts have times to live and leases of their own.",
+                "The options of a transaction must not set a precondition, a time to live or a lease. Use "
+                    + "If for conditions, and set a time to live or a lease on each put.",
                 nameof(options)
             );
         }

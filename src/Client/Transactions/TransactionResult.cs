@@ -59,10 +59,10 @@ public sealed class TransactionResult
 
         throw new InvalidOperationException(
             Accepted
-                ? "The leader accepted the transaction and has not decided it yet: "
+                ? "The leader accepted the transaction but has not evaluated it yet: "
                     + "with Durability.Leader there are no results."
-                : $"The operation was not done: the transaction's conditions "
-                    + $"{(Succeeded ? "held" : "did not hold")}, and it is not among what is done then."
+                : "The operation was not executed: the transaction's conditions "
+                    + $"{(Succeeded ? "held" : "did not hold")}, and the operation is not in the branch that ran."
         );
     }
 

@@ -26,7 +26,8 @@ internal static class HeaderText
         }
 
         throw new ArgumentException(
-            $"{what} has {Named(trimmed[wrong..])} as character {wrong + 1}: a header carries printable ASCII alone."
+            $"{what} has {Named(trimmed[wrong..])} as character {wrong + 1}: an "
+                + "HTTP header can contain only printable ASCII."
         );
     }
 

@@ -30,7 +30,7 @@ internal static class KeyPath
         var maxBytes = isOpaque ? MaxKeyLength : MaxNameLength;
         if (key.Length == 0)
         {
-            throw new ArgumentException($"The key is empty: it has 1 to {maxBytes} bytes.", nameof(key));
+            throw new ArgumentException($"The key is empty: it must have 1 to {maxBytes} bytes.", nameof(key));
         }
 
         if (key.Contains('\0', StringComparison.Ordinal))
@@ -61,14 +61,17 @@ internal static class KeyPath
         // Half a surrogate pair stands for a byte that is not valid UTF-8, which only keys of kv may have.
         if (!isOpaque && KeyText.HasBytes(key))
         {
-            throw new ArgumentException("A key is text: this one has half a surrogate pair.", nameof(key));
+            throw new ArgumentException(
+                "A key must be valid Unicode: this one has half a surrogate pair.",
+                nameof(key)
+            );
         }
 
         var bytes = KeyText.ToBytes(key);
         return bytes.Length <= maxLength
             ? bytes
             : throw new ArgumentException(
-                $"A key has at most {maxLength} bytes of UTF-8: this one has {bytes.Length}.",
+                $"A key must have at most {maxLength} bytes of UTF-8: this one has {bytes.Length}.",
                 nameof(key)
             );
     }

@@ -18,7 +18,7 @@ public sealed class WireTime : JsonConverter<TimeSpan>
         {
             JsonTokenType.Number => TimeSpan.FromMilliseconds(reader.GetDouble()),
             JsonTokenType.String => Parse(reader.GetString()!),
-            _ => throw new JsonException("A time is text or a number of milliseconds."),
+            _ => throw new JsonException("A duration must be a string or a number of milliseconds."),
         };
 
     /// <inheritdoc/>
@@ -44,6 +44,6 @@ public sealed class WireTime : JsonConverter<TimeSpan>
             unit is { } milliseconds
             && double.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
             ? TimeSpan.FromMilliseconds(number * milliseconds)
-            : throw new JsonException($"'{text}' is no time.");
+            : throw new JsonException($"'{text}' is not a valid duration.");
     }
 }

@@ -39,7 +39,11 @@ public static class WireWords
         {
             if (!_later.Contains(word))
             {
-                _later.Add(_later.Count < MaxLaterWords ? word : throw new JsonException("Too many unknown words."));
+                _later.Add(
+                    _later.Count < MaxLaterWords
+                        ? word
+                        : throw new JsonException("The responses contain too many unknown enum values.")
+                );
             }
 
             return int.MinValue + _later.IndexOf(word);
@@ -88,7 +92,7 @@ public sealed class WordConverter<[DynamicallyAccessedMembers(DynamicallyAccesse
     public override T Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
         reader.TokenType is JsonTokenType.Number
             ? Unsafe.BitCast<int, T>(reader.GetInt32())
-            : WireWords.Parse<T>(reader.GetString() ?? throw new JsonException("A word is expected."));
+            : WireWords.Parse<T>(reader.GetString() ?? throw new JsonException("An enum value must be a JSON string."));
 
     /// <inheritdoc/>
     public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options)

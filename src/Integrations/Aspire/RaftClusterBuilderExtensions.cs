@@ -34,7 +34,10 @@ public static class RaftClusterBuilderExtensions
         }
         else if (dataFolder is not null)
         {
-            throw new ArgumentException("A dataFolder needs a port: the data has the nodes' addresses.", nameof(port));
+            throw new ArgumentException(
+                "A fixed port is required with dataFolder, because the stored data contains the nodes' addresses.",
+                nameof(port)
+            );
         }
 
         // The first half are the HTTP ports, and the second half the peer ports.

@@ -100,7 +100,8 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         return result is PutResult.Written { Copies: not null } written
             ? written
             : throw new InvalidOperationException(
-                $"{nameof(RaftClusterCacheOptions)}.Table is '{name}', which has a leader: name a table without one."
+                $"{nameof(RaftClusterCacheOptions)}.Table is '{name}', which has a "
+                    + "leader: the cache requires a leaderless table."
             );
     }
 
@@ -119,8 +120,8 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         catch (RaftClusterException rejected) when (rejected.Problem is { Code: "forbidden" } problem)
         {
             var detail =
-                "the cache's table is missing, and this token may not make it: an operator runs "
-                + $"'raftctl table create {name} --leaderless'";
+                "the cache's table is missing, and this token may not create it: ask an "
+                + $"operator to run 'raftctl table create {name} --leaderless'";
             throw new RaftClusterException(problem with { Detail = detail }, rejected.Endpoint);
         }
     }

@@ -25,8 +25,8 @@ internal sealed partial class CacheOptionsValidation : IValidateOptions<RaftClus
         if (options.Table is null or "kv" || !TableName().IsMatch(options.Table))
         {
             return ValidateOptionsResult.Fail(
-                $"{nameof(RaftClusterCacheOptions)}.Table is '{options.Table}': write a "
-                    + "letter or _ and up to 127 letters, digits and _ . - but not kv."
+                $"{nameof(RaftClusterCacheOptions)}.Table is '{options.Table}': the name must be a letter or _ "
+                    + "followed by up to 127 letters, digits, '_', '.' or '-', and must not be kv."
             );
         }
 

@@ -61,8 +61,8 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
                 {
                     if (seen.TryGetValue(path, out var other) && other.Value != value)
                     {
-                        yield return $"The rows '{other.Row}' and '{key}' both set '{path}', and the second one "
-                            + "counts. Delete one of them.";
+                        yield return $"The rows '{other.Row}' and '{key}' both set '{path}', and the "
+                            + "second one takes effect. Delete one of them.";
                     }
 
                     seen[path] = (key, value);

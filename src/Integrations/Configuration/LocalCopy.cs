@@ -35,7 +35,7 @@ internal sealed partial class LocalCopy(string path, string prefix, Action<Excep
             var saved = JsonSerializer.Deserialize(File.ReadAllText(path), CopyJson.Default.Saved);
             return saved is { Version: Version, Rows: { } rows } && saved.Prefix == prefix && !rows.ContainsValue(null!)
                 ? new ConfigurationRows(ConfigurationRows.None.Rows.SetItems(rows))
-                : throw new JsonException($"It is no copy of '{prefix}' in version {Version}.");
+                : throw new JsonException($"The file is not a copy of '{prefix}' in format version {Version}.");
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException or JsonException)
         {

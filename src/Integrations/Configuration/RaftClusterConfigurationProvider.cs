@@ -97,7 +97,8 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             var values = _rows is null ? "no values" : "the last known values";
             Report(
                 new IOException(
-                    $"'{_source.Prefix}' has {values} until the cluster responds. {unavailable.Message}",
+                    $"The configuration prefix '{_source.Prefix}' has {values} until the "
+                        + $"cluster responds. {unavailable.Message}",
                     unavailable
                 )
             );
@@ -120,7 +121,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     private void CheckNotEmpty(ConfigurationRows rows)
     {
-        var empty = $"'{_source.Prefix}' has no rows, so it gives no settings.";
+        var empty = $"The configuration prefix '{_source.Prefix}' has no rows, so it provides no settings.";
         if (!AreUsable(rows))
         {
             throw new InvalidDataException(empty);
@@ -170,7 +171,13 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
                     failed is ClusterUnavailableException or RaftClusterException { Code: "compacted" };
                 if (!stopped.IsCancellationRequested && !resolvesItself && failed.Message != reported)
                 {
-                    Report(new IOException($"'{_source.Prefix}' keeps its values. {failed.Message}", failed));
+                    Report(
+                        new IOException(
+                            $"The configuration prefix '{_source.Prefix}' can't be refreshed, "
+                                + $"and keeps its values. {failed.Message}",
+                            failed
+                        )
+                    );
                     reported = failed.Message;
                 }
 
@@ -262,7 +269,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             throw new FormatException(doubt);
         }
 
-        var effect = settings.IsText ? "is used as a text" : "is used, and its last value counts";
+        var effect = settings.IsText ? "is used as plain text" : "is used, and its last value takes effect";
         Report(new InvalidDataException($"The row '{key}' {effect}. {doubt}"));
         return settings.Values;
     }

@@ -93,7 +93,7 @@ internal static class RowReader
         }
         catch (DecoderFallbackException broken)
         {
-            throw new FormatException("It is no text in UTF-8.", broken);
+            throw new FormatException("It is not valid UTF-8 text.", broken);
         }
     }
 
@@ -102,7 +102,7 @@ internal static class RowReader
         using var document = JsonDocument.Parse(text, _lenient);
         if (path.Length == 0 && document.RootElement.ValueKind != JsonValueKind.Object)
         {
-            throw new FormatException("The row of the prefix itself must be a JSON object.");
+            throw new FormatException("The row whose key equals the prefix must be a JSON object.");
         }
 
         var settings = new RowSettings(new(StringComparer.OrdinalIgnoreCase), IsText: false);

@@ -57,5 +57,5 @@ internal sealed class Acquisition(string name, TryAcquireLock tryAcquire)
         ValueTask<IDistributedSynchronizationHandle?> acquiring
     ) => await acquiring.ConfigureAwait(false) ?? throw TimedOut();
 
-    private TimeoutException TimedOut() => new($"'{name}' was not free in time.");
+    private TimeoutException TimedOut() => new($"Timed out waiting to acquire '{name}'.");
 }

@@ -12,5 +12,8 @@ public static class RaftClusterHandleExtensions
     public static Fence GetFence(this IDistributedSynchronizationHandle handle) =>
         handle is RaftClusterLockHandle ours
             ? ours.Fence
-            : throw new ArgumentException("Only the handle of a RaftCluster's lock has a fence.", nameof(handle));
+            : throw new ArgumentException(
+                "The handle has no fence (fencing token), because it does not belong to a RaftCluster lock.",
+                nameof(handle)
+            );
 }

@@ -26,8 +26,8 @@ public sealed record NodeCommand(string FileName, IReadOnlyList<string> Argument
         var found =
             candidates.FirstOrDefault(File.Exists)
             ?? throw new FileNotFoundException(
-                $"There is no node at {candidates[0]}. Refer to the package RaftCluster.Testing, or name a node in "
-                    + $"{Variable}."
+                $"There is no node executable at {candidates[0]}. Reference the package "
+                    + $"RaftCluster.Testing, or set the executable's path in {Variable}."
             );
         return found.EndsWith(".dll", StringComparison.OrdinalIgnoreCase) ? new(Host(), [found]) : new(found, []);
     }

@@ -165,7 +165,7 @@ public sealed class TestCluster : IAsyncDisposable
     /// <exception cref="InvalidOperationException">No majority runs and is connected.</exception>
     public Task<TestClusterNode> GetLeaderAsync(CancellationToken cancellationToken = default) =>
         UntilAsync(
-            "No node leads",
+            "No node is the leader",
             async () =>
             {
                 if (!HasMajority)

@@ -101,7 +101,7 @@ internal sealed class SqliteFile : IDisposable
             file.Dispose();
             throw new IOException(
                 failure.SqliteErrorCode == Busy
-                    ? $"{path} is in use: one replica has a file open at a time."
+                    ? $"{path} is in use: only one replica can open a file at a time."
                     : $"{path} can't be opened as a replica: {failure.Message}",
                 failure
             );

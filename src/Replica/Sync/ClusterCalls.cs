@@ -165,7 +165,7 @@ internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
         }
         catch (Exception other) when (other is JsonException or KeyNotFoundException or InvalidOperationException)
         {
-            throw Requests.Malformed("JSON of another shape", inner: other);
+            throw Requests.Malformed("JSON of the expected structure", inner: other);
         }
     }
 

@@ -177,7 +177,7 @@ public sealed class CommandTests : IAsyncLifetime
         Assert.Contains("no-leader", none.Error, StringComparison.Ordinal);
         Assert.Contains("raftctl status", none.Error, StringComparison.Ordinal);
         Assert.Equal(ExitCodes.OutcomeUnknown, await lost.RunAsync("put", "lost", "v"));
-        Assert.Contains("it happens once", lost.Error, StringComparison.Ordinal);
+        Assert.Contains("the write is applied only once", lost.Error, StringComparison.Ordinal);
         Assert.Equal(ExitCodes.Rejected, await big.RunAsync("put", "big", "v"));
         Assert.Contains("what happened (too-large, HTTP 413)", big.Error, StringComparison.Ordinal);
         Assert.Equal(ExitCodes.Rejected, await old.RunAsync("get", "old", "--rev", "1"));

@@ -52,7 +52,7 @@ public sealed class CompactTests
     [Theory]
     [InlineData("compact --keep 0", "--keep must be a revision of 1 or more")]
     [InlineData("compact --keep x", "x")]
-    [InlineData("compact --older soon", "'soon' is not a time")]
+    [InlineData("compact --older soon", "'soon' is not a duration")]
     [InlineData("compact --keep 1 --older 1h", "specify one")]
     public async Task A_wrong_command_line_asks_nobody(string line, string said)
     {

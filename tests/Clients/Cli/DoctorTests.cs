@@ -14,42 +14,47 @@ public sealed class DoctorTests
         new()
         {
             { "away", "reachable", "Warning", "no response" },
-            { "away", "quorum", "Warning", "2 of 3 voters work, 2 are needed: one more failure stops all writes" },
-            { "wiped", "quorum", "Warning", "2 of 3 voters work" },
-            { "most away", "quorum", "Critical", "1 of 3 voters work" },
-            { "no leader", "leader", "Critical", "no reachable node leads" },
-            { "other leader", "leader", "Warning", "does not know n1 as the leader, but n9" },
+            {
+                "away",
+                "quorum",
+                "Warning",
+                "2 of 3 voters are healthy, and the quorum is 2: one more failure stops all writes"
+            },
+            { "wiped", "quorum", "Warning", "2 of 3 voters are healthy" },
+            { "most away", "quorum", "Critical", "1 of 3 voters are healthy" },
+            { "no leader", "leader", "Critical", "no reachable node is the leader" },
+            { "other leader", "leader", "Warning", "does not recognize n1 as the leader; it follows n9" },
             { "diverged", "replicas", "Critical", "at revision 40 the state hashes differ" },
-            { "began anew", "replicas", "Critical", "an older history is on n2, n3" },
-            { "most wiped", "quorum", "Critical", "2 have empty folders" },
-            { "clock", "clock", "Warning", "n1's and n3's are 4 s apart" },
+            { "began anew", "replicas", "Critical", "older data is still on n2, n3" },
+            { "most wiped", "quorum", "Critical", "2 have empty data directories" },
+            { "clock", "clock", "Warning", "the clocks of n1 and n3 are 4 s apart" },
             { "clock far", "clock", "Critical", "40 s apart" },
             { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
             { "settings", "settings", "Warning", "--election-timeout differs: 600 ms at n1, n2; 900 ms at n3" },
-            { "disk low", "disk", "Critical", "too little, only writes that free space are accepted" },
+            { "disk low", "disk", "Critical", "low on space, so only writes that free space are accepted" },
             { "disk short", "disk", "Warning", "writes are rejected below" },
             { "no reserve", "disk", "Note", "--disk-reserve 0" },
-            { "aside", "disk", "Note", "damaged logs" },
-            { "slow sync", "sync", "Warning", "99 of 100 up to 150 ms" },
-            { "very slow sync", "sync", "Critical", "99 of 100 up to 1.5 s" },
+            { "aside", "disk", "Note", "corrupt logs" },
+            { "slow sync", "sync", "Warning", "p99 150 ms" },
+            { "very slow sync", "sync", "Critical", "p99 1.5 s" },
             { "rebuilding", "rebuild", "Warning", "is being rebuilt from the others: it lost its log" },
-            { "drained", "drained", "Note", "does not lead" },
+            { "drained", "drained", "Note", "avoids becoming the leader" },
             { "behind", "lag", "Warning", "20000 entries behind" },
-            { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
-            { "silent", "quorum", "Warning", "2 of 3 voters work" },
+            { "silent", "contact", "Warning", "the leader n1 has had no contact with it for 60 s" },
+            { "silent", "quorum", "Warning", "2 of 3 voters are healthy" },
             { "rolled back", "rollback", "Warning", "has seen revisions which the cluster has lost" },
             { "failed index", "indexes", "Warning", "the index t/i has failed" },
             { "bug", "errors", "Warning", "the background task 'index i of t' failed" },
             { "old bug", "errors", "Note", "(3 in all): check failed" },
-            { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
-            { "for ever", "history", "Note", "grows for ever" },
-            { "too much history", "history", "Warning", "more than that" },
+            { "far", "elections", "Warning", "round-trip time to n2: median 100 ms" },
+            { "for ever", "history", "Note", "grows without limit" },
+            { "too much history", "history", "Warning", "exceeds that limit" },
             { "expired", "certificate", "Critical", "expired at" },
-            { "CA expires", "certificate", "Warning", "its CA, CN=ca, holds until 2026-11-26" },
-            { "old CA", "certificate", "Critical", "its CA is not in the --tls-ca of n1, n2" },
-            { "no schedule", "backup", "Note", "no node makes backups" },
-            { "archive", "archive", "Note", "without a leader only as they were at 2026-11-23 12:00:00Z" },
-            { "archive", "backup", "Note", "old files stay in s3://vault: 403" },
+            { "CA expires", "certificate", "Warning", "its CA, CN=ca, is valid until 2026-11-26" },
+            { "old CA", "certificate", "Critical", "the CA of its certificate is not in the --tls-ca of n1, n2" },
+            { "no schedule", "backup", "Note", "no node is configured to take backups" },
+            { "archive", "archive", "Note", "leaderless tables only as they were at 2026-11-23 12:00:00Z" },
+            { "archive", "backup", "Note", "old backup files can't be deleted from s3://vault: 403" },
             { "expires", "certificate", "Warning", "10 days" },
             { "clock source", "clock source", "Note", "hpet" },
             { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
@@ -57,10 +62,10 @@ public sealed class DoctorTests
             { "archive behind", "archive", "Warning", "s3://vault reaches revision 4 and is at most 1m 21s behind" },
             { "archive empty", "archive", "Warning", "has been waiting for its first backup for 1m 21s" },
             { "copies", "copies", "Warning", "is incomplete" },
-            { "copies on a low disk", "copies", "Warning", "counts for no read: its disk is low" },
+            { "copies on a low disk", "copies", "Warning", "does not count toward read quorums: its disk is low" },
             { "no room for snapshot", "disk", "Critical", "its disk has no space for a snapshot of 3 GiB" },
             { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
-            { "copies", "copies", "Warning", "5 rows wait for n1" },
+            { "copies", "copies", "Warning", "5 rows are waiting to be sent to n1" },
         };
 
     [Theory, MemberData(nameof(Ills))]
@@ -113,8 +118,8 @@ public sealed class DoctorTests
     [InlineData("option", 1, "--some differs: 1 at n1, n2; 2 at n3")]
     [InlineData("harmless", 0, "--some differs: 1 at n1, n2; 2 at n3")]
     [InlineData("second cluster", 2, "n1 and n3 both lead: n3 has started a second cluster")]
-    [InlineData("deposed", 0, "n1 leads")]
-    [InlineData("recreated", 2, "the cluster is a, but b is expected")]
+    [InlineData("deposed", 0, "n1 is the leader")]
+    [InlineData("recreated", 2, "the cluster's incarnation is a, but b is expected")]
     public void Difference_between_nodes_has_its_exit_code(string fault, int exitCode, string said)
     {
         var found = DoctorCommand.Examine(
@@ -262,8 +267,8 @@ public sealed class DoctorTests
 
         Assert.Equal(2, await doctor.RunAsync("doctor", "--all"));
         Assert.Contains("responds, but it belongs to another cluster, other", doctor.Out, StringComparison.Ordinal);
-        Assert.Contains("2 of 3 voters work, 2 are needed", doctor.Out, StringComparison.Ordinal);
-        Assert.Contains("n1 leads in term 2", doctor.Out, StringComparison.Ordinal);
+        Assert.Contains("2 of 3 voters are healthy, and the quorum is 2", doctor.Out, StringComparison.Ordinal);
+        Assert.Contains("n1 is the leader in term 2", doctor.Out, StringComparison.Ordinal);
 
         Assert.Equal(ExitCodes.Ok, await status.RunAsync("status", "--json"));
         Assert.Equal("n1", JsonDocument.Parse(status.Out).RootElement.GetProperty("leader").GetString());

@@ -9,7 +9,7 @@ public sealed class FailureTests
     [InlineData(429, "rate-limited", "The caller has reached its limit.")]
     [InlineData(429, null, "There are too many requests.")]
     [InlineData(503, "not-home", "The write depends on another site")]
-    [InlineData(503, "no-leader", "A majority of the nodes must run")]
+    [InlineData(503, "no-leader", "A majority of the nodes must be running")]
     public void Hint_of_exit_code_4_names_why_the_request_was_not_served(int status, string? code, string hint)
     {
         var problem = new Problem { Status = status, Code = code };

@@ -37,7 +37,7 @@ public sealed class InputTests : IAsyncLifetime
             ("Bearer abc", "text/plain", "v"),
             (asked.Headers["Authorization"], asked.Headers["Content-Type"], Encoding.UTF8.GetString(asked.Body))
         );
-        Assert.Contains("RAFT_TOKEN holds no token", wrong.Error, StringComparison.Ordinal);
+        Assert.Contains("RAFT_TOKEN contains no valid token", wrong.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class InputTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("get", "a"));
         Assert.Equal("Bearer \"abc\"", Assert.Single(_node.Requests).Headers["Authorization"]);
-        Assert.Contains("the token of RAFT_TOKEN stands in quotes", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("the token in RAFT_TOKEN is enclosed in quotes", prompt.Error, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -118,7 +118,7 @@ public sealed class InputTests : IAsyncLifetime
         Assert.Equal(words.Split(' ')[^1], Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body));
         Assert.Equal(
             warns,
-            prompt.Error.Contains("is not an option here, so it counts as the value", StringComparison.Ordinal)
+            prompt.Error.Contains("is not an option here, so it is treated as the value", StringComparison.Ordinal)
         );
     }
 

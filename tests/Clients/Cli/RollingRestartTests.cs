@@ -113,9 +113,9 @@ public sealed class RollingRestartTests : IAsyncLifetime
 
     [Theory]
     [InlineData("down", "n3 can't be reached")]
-    [InlineData("stalled", "n3 does not work: its disk is stalled")]
-    [InlineData("hung while idle", "n3 does not work: the disk has not responded")]
-    [InlineData("silent", "n3 does not work: n1, which leads, has had no contact with it for 12 s")]
+    [InlineData("stalled", "n3 is unhealthy: its disk is stalled")]
+    [InlineData("hung while idle", "n3 is unhealthy: the disk has not responded")]
+    [InlineData("silent", "n3 is unhealthy: the leader n1 has had no contact with it for 12 s")]
     [InlineData("partitioned", "n3 can't connect to n1: timed out")]
     [InlineData("behind", "n3 is 5000 entries behind")]
     [InlineData("rebuilding", "n3 is being rebuilt: its log was damaged")]

@@ -515,7 +515,7 @@ public sealed class RowCommandTests : IAsyncLifetime
         var (text, json) = (Prompt(), Prompt());
 
         Assert.Equal(9, await text.RunAsync("put", "a", "v", "--durability", "all"));
-        Assert.Contains("It is applied, and on the disks of a majority", text.Error, StringComparison.Ordinal);
+        Assert.Contains("The write is applied, and on the disks of a majority", text.Error, StringComparison.Ordinal);
         Assert.Equal(9, await json.RunAsync("put", "a", "v", "--durability", "all", "--json"));
         Assert.Equal("applied", JsonDocument.Parse(json.Error).RootElement.GetProperty("outcome").GetString());
     }

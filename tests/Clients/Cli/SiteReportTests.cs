@@ -97,7 +97,11 @@ public sealed class SiteReportTests
     [Fact]
     public void Doctor_warns_of_the_link_the_backlog_and_the_clock() =>
         Assert.Equal(
-            ["the link to us waits: it refuses", "us has not confirmed the last 40s", "the clock of us is 2s ahead"],
+            [
+                "the link to us is waiting: it refuses",
+                "us has not confirmed this site's writes of the last 40s",
+                "the clock of us is 2s ahead",
+            ],
             SiteChecks
                 .Of(_sites)
                 .Where(finding => finding.Severity == Severity.Warning)

@@ -261,8 +261,8 @@ public sealed class SlipTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("doctor -e ", "--endpoints begin with http://")]
-    [InlineData("site add us ", "URLs of us begin with http://")]
+    [InlineData("doctor -e ", "--endpoints must begin with http://")]
+    [InlineData("site add us ", "URLs of us must begin with http://")]
     public async Task Port_without_TLS_is_named_with_the_address_that_is_wrong(string line, string said)
     {
         string output;

@@ -156,7 +156,7 @@ public sealed class StatusTests
         var prompt = new Prompt { Endpoints = one.Url.Replace("http://", "https://", StringComparison.Ordinal) };
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("get", "a"));
-        Assert.Contains("--endpoints begin with http://", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("--endpoints must begin with http://", prompt.Error, StringComparison.Ordinal);
     }
 
     [Theory, InlineData("leader", ExitCodes.Unavailable), InlineData("follower", ExitCodes.Ok)]

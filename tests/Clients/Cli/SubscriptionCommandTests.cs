@@ -182,11 +182,26 @@ public sealed class SubscriptionCommandTests
         [
             (fine with { Held = new(4, 79, 100), FailingSeconds = 599 }, Severity.Good, "keep up"),
             (fine with { Lag = new(3, 601) }, Severity.Warning, "10m01s behind"),
-            (fine with { FailingSeconds = 3601, LastFailure = "500" }, Severity.Warning, "no success for 1h00m: 500"),
+            (
+                fine with
+                {
+                    FailingSeconds = 3601,
+                    LastFailure = "500",
+                },
+                Severity.Warning,
+                "no successful delivery for 1h00m: 500"
+            ),
             (fine with { Dead = 2 }, Severity.Warning, "dead letters: 2"),
             (fine with { State = SubscriptionState.Paused, Reason = "410" }, Severity.Warning, "paused: 410"),
-            (fine with { Held = new(4, 81, 100) }, Severity.Critical, "loses history in 19s"),
-            (fine with { State = SubscriptionState.Lost }, Severity.Critical, "has lost history"),
+            (
+                fine with
+                {
+                    Held = new(4, 81, 100),
+                },
+                Severity.Critical,
+                "will lose undelivered changes to compaction in 19s"
+            ),
+            (fine with { State = SubscriptionState.Lost }, Severity.Critical, "history that it needs is gone"),
         ];
 
         foreach (var (status, severity, what) in cases)

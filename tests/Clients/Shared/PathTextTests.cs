@@ -19,7 +19,7 @@ public sealed class PathTextTests
     [InlineData("/data\u200b", "an invisible character (U+200B)")]
     [InlineData(" /data", "begins with a space")]
     [InlineData("/data ", "ends with a space")]
-    [InlineData("./data # the big disk", "a comment")]
+    [InlineData("./data # the big disk", "a trailing comment")]
     [InlineData(@"%APPDATA%\raft", "a variable")]
     [InlineData("s3://bucket/backups", "is a URL")]
     [InlineData("file:///data", "is a URL")]

@@ -41,7 +41,7 @@ public sealed class TextFileTests
     [Fact]
     public void A_folder_where_a_file_is_meant_is_called_one() =>
         Assert.Contains(
-            "is a folder",
+            "is a directory",
             Assert.Throws<IOException>(() => TextFile.Read(Path.GetTempPath())).Message,
             StringComparison.Ordinal
         );

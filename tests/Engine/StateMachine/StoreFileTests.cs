@@ -12,6 +12,6 @@ public sealed class StoreFileTests
 
         var failure = Assert.Throws<StorageException>(file.Sync);
 
-        Assert.Contains("can't be brought to disk", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("can't be flushed to disk", failure.Message, StringComparison.Ordinal);
     }
 }

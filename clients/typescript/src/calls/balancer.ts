@@ -55,7 +55,7 @@ export class Balancer {
 
   constructor(from: ReadFrom, listed: readonly string[], send: typeof fetch) {
     if (!['leader', 'nearest', 'listed'].includes(from)) {
-      throw new RangeError(`readFrom is leader, nearest or listed, not ${from}.`)
+      throw new RangeError(`readFrom must be leader, nearest or listed, not ${from}.`)
     }
     this.#from = from
     this.#listed = listed

@@ -72,7 +72,7 @@ export function jsonOf(reply: Reply, call: Call): unknown {
 /** A key or name as one segment of a path. */
 export function segment(name: string): string {
   // A URL resolves these, also when they are percent-encoded. A delete of the row ".." would delete its table.
-  if (name === '' || name === '.' || name === '..') throw new RangeError(`No URL can name "${name}".`)
+  if (name === '' || name === '.' || name === '..') throw new RangeError(`"${name}" is not valid in a URL path.`)
   return encodeURIComponent(name)
 }
 

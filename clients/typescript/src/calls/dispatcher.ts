@@ -92,7 +92,7 @@ export class Dispatcher {
 
   constructor(options: ClientOptions) {
     const { nodes, readFrom, timeout = 15_000, silenceTimeout = 1500, fetch: send, view } = options
-    if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout is a positive number of milliseconds.')
+    if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout must be more than 0 milliseconds.')
 
     this.#silenceTimeout = silenceTimeout
     this.#hedgesWrites = view ? view.of.#hedgesWrites : options.hedgeWrites === true

@@ -180,7 +180,7 @@ export class Nodes {
 }
 
 export function baseOf(url: string): string {
-  if (!/^https?:\/\//i.test(url)) throw new RangeError(`A node's URL begins with http:// or https://: ${url}`)
+  if (!/^https?:\/\//i.test(url)) throw new RangeError(`A node's URL must begin with http:// or https://: ${url}`)
   const { origin, pathname } = new URL(url)
   return origin + pathname.replace(/\/+$/, '')
 }

@@ -264,5 +264,5 @@ function isOnDevice(): boolean {
 
 function checked(token: unknown): string {
   if (typeof token === 'string' && /^[ -~]+$/.test(token)) return token
-  throw new TypeError('A token is a string of printable ASCII characters.')
+  throw new TypeError('A token must be a string of printable ASCII characters.')
 }

@@ -137,7 +137,7 @@ export class Store<T> {
         const written = await input.metaInstance.bulkWrite([{ previous: page.stored, document }], 'raftcluster')
         const [error] = written.error
         page.stored = !error ? document : 'documentInDb' in error ? error.documentInDb ?? page.stored : page.stored
-        if (error) throw new Error(`the notes on pushed documents can't be stored: ${error.status}`)
+        if (error) throw new Error(`the metadata of pushed documents can't be stored: ${error.status}`)
       } catch (failure) {
         this.#changed.add(page)
         throw failure

@@ -414,19 +414,19 @@ public sealed class OptionReaderTests
             { "--node n1 --data d --idempotency-keep 720h", "--idempotency-keep 720h is out of range: 1s to 24d 20h" },
             {
                 "--node n1 --data \"/data/n1\"",
-                "--data '\"/data/n1\"' has a quotation mark in it, \", which would be part of the name: write it without"
+                "--data '\"/data/n1\"' has a quotation mark in it, \", which would be part of the name: remove it"
             },
             {
                 "--node n1 --data ~/raft",
-                "--data '~/raft' begins with ~, which nothing has replaced by your home folder: write the whole path"
+                "--data '~/raft' begins with ~, which was not expanded to your home directory: use the full path"
             },
             {
                 "--node n1 --data d --backup-folder '/backups'",
-                "--backup-folder ''/backups'' has a quotation mark around it, ', which would be part of the name: write it without"
+                "--backup-folder ''/backups'' has a quotation mark around it, ', which would be part of the name: remove it"
             },
             {
                 "--node n1 --data d --audit-log ~/audit",
-                "--audit-log '~/audit' begins with ~, which nothing has replaced by your home folder: write the whole path"
+                "--audit-log '~/audit' begins with ~, which was not expanded to your home directory: use the full path"
             },
             { "--node n1 --data d --backup-every 1h", "--backup-every requires --backup-folder or --backup-url" },
             {
@@ -474,7 +474,7 @@ public sealed class OptionReaderTests
 
         Assert.Equal([$"--config {file.Path} is not valid JSON: line 1, byte 2"], Faulty(["--config", file.Path]));
         Assert.Contains(
-            "is a folder",
+            "is a directory",
             Assert.Single(Faulty(["--config", Path.GetTempPath()])),
             StringComparison.Ordinal
         );
@@ -548,7 +548,7 @@ public sealed class OptionReaderTests
         var odd = Path.Combine(folder, "data\r");
         Assert.Equal(
             [
-                $@"RAFT_DATA '{folder}/data\r' has a carriage return (\r, as files with Windows line ends leave it) in it: write it without",
+                $@"RAFT_DATA '{folder}/data\r' has a carriage return (\r, as files with Windows line ends leave it) in it: remove that character",
             ],
             Faulty(["--node", "n1"], ("RAFT_DATA", odd))
         );
