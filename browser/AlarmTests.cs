@@ -91,9 +91,9 @@ public sealed class AlarmTests
 
         var alarm = stage.Page.Locator(".alarm").Filter(new() { HasText = "Slow disk" });
         await Expect(alarm.Locator("summary")).ToContainTextAsync("and 2 more");
-        await Expect(alarm.GetByText("the log of n3")).ToBeHiddenAsync();
+        await Expect(alarm.GetByText("the Raft log on n3")).ToBeHiddenAsync();
         await alarm.Locator("summary").PressAsync("Enter");
-        await Expect(alarm.GetByText("the log of n3")).ToBeVisibleAsync();
+        await Expect(alarm.GetByText("the Raft log on n3")).ToBeVisibleAsync();
         stage.NothingIsWrong();
     }
 
@@ -128,7 +128,7 @@ public sealed class AlarmTests
             "The clocks of n1 and n2",
             "Versions differ",
             "--keep-revisions differ",
-            "syncs of the log of n2",
+            "fsync latency of the Raft log on n2",
             "The certificate of n2 is valid only",
             "2 partitions of carts",
         ];

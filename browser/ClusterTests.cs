@@ -76,7 +76,7 @@ public sealed partial class ClusterTests
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "Rows", Exact = true }).ClickAsync();
         await Assertions
             .Expect(stage.Page.Locator(".notice.warn"))
-            .ToContainTextAsync($"Maybe old. This is {stage.Follower.Id}’s local replica at revision 1");
+            .ToContainTextAsync($"Possibly stale. This is {stage.Follower.Id}’s local replica at revision 1");
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "greeting" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("hello");
         await stage.Page.Locator("#value").FillAsync("new");
@@ -100,7 +100,7 @@ public sealed partial class ClusterTests
             .ToContainTextAsync($"{stage.Follower.Id}, which this page queries, does not respond any more.");
         await Assertions
             .Expect(stage.Page.Locator("#where"))
-            .ToHaveTextAsync(new Regex($"{stage.Follower.Id} is silent; as of ..:..:.., \\d+ s ago"));
+            .ToHaveTextAsync(new Regex($"{stage.Follower.Id} does not respond; as of ..:..:.., \\d+ s ago"));
         await Assertions.Expect(stage.Page.Locator("body")).ToHaveClassAsync("old");
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
         stage.NothingIsWrong();
@@ -108,11 +108,11 @@ public sealed partial class ClusterTests
 
     [Theory]
     [InlineData("low", true, "Full disk: n1 has 95.4 MiB left")]
-    [InlineData("stateHash", "00000000000000000000000000000000", "Damage: n1 and n2 hold different rows")]
-    [InlineData("rebuilding", "rows.sst is damaged", "Damage: n2 lost what it had on its disk")]
+    [InlineData("stateHash", "00000000000000000000000000000000", "Corruption: n1 and n2 hold different rows")]
+    [InlineData("rebuilding", "rows.sst is damaged", "Lost or corrupt data: n2 is being rebuilt")]
     [InlineData("lag", 20_000, "n2 is behind: it lacks 20,000 entries")]
     [InlineData("drained", true, "n2 is drained")]
-    [InlineData("lastContactMs", 9_000, "n2 responds here, but has been silent to the leader, n1")]
+    [InlineData("lastContactMs", 9_000, "n2 responds to this node, but not to the leader, n1")]
     public async Task Each_alarm_says_what_is_so_what_to_do_and_the_command(string member, object value, string said)
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
@@ -140,7 +140,7 @@ public sealed partial class ClusterTests
     private static partial Regex RateText();
 
     [GeneratedRegex(
-        @"^Latency: writes, 99 % [\d.]+ m?s, writes, median [\d.]+ m?s, reads, 99 % [\d.]+ m?s, log sync, 99 % [\d.]+ m?s$"
+        @"^Latency: writes, p99 [\d.]+ m?s, writes, median [\d.]+ m?s, reads, p99 [\d.]+ m?s, log fsync, p99 [\d.]+ m?s$"
     )]
     private static partial Regex LatencyText();
 

@@ -90,7 +90,7 @@ public sealed class MemberTests
             .Expect(stage.Page.Locator("tbody tr").Filter(new() { HasText = "n9" }))
             .ToContainTextAsync("learner, promoted never");
 
-        await DoAsync(stage, "Give it a vote: n9", "Promote it");
+        await DoAsync(stage, "Promote to voter: n9", "Promote it");
         await Assertions.Expect(stage.Page.Locator(".notice.bad")).ToContainTextAsync("Nothing was changed.");
         await DoAsync(stage, "Remove: n9", "Remove the member");
         await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync("n9 is removed.");
@@ -112,9 +112,9 @@ public sealed class MemberTests
         var (code, output) = await Stage.RaftctlAsync("backup", "verify", file);
         Assert.True(code == 0 && output.Contains($"{last}", StringComparison.Ordinal), output);
         Directory.Delete(Path.GetDirectoryName(file)!, recursive: true);
-        await Assertions.Expect(stage.Page.Locator("tbody tr").First).ToContainTextAsync("makes none");
+        await Assertions.Expect(stage.Page.Locator("tbody tr").First).ToContainTextAsync("not configured");
 
-        await stage.Page.GetByLabel("Only what happened since revision").FillAsync("999");
+        await stage.Page.GetByLabel("Only changes since revision").FillAsync("999");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Download" }).ClickAsync();
         await Assertions
             .Expect(stage.Page.Locator(".notice.bad"))

@@ -110,7 +110,7 @@ public sealed class RowTests
         await Assertions
             .Expect(stage.Page.Locator(".notice.bad"))
             .ToContainTextAsync(
-                "Changed meanwhile. Somebody wrote revision 2; what you see is based on revision 1. Nothing of yours was saved."
+                "Changed meanwhile. Somebody wrote revision 2; what you see is based on revision 1. Your changes were not saved."
             );
         await Assertions.Expect(stage.Page.Locator(".theirs")).ToHaveTextAsync("theirs");
         Assert.Equal("theirs", await stage.GetAsync("greeting"));

@@ -151,7 +151,7 @@ public sealed class VersionTests
         await stage.PressAsync("Delete the row");
         await stage.SaysAsync("Nothing was deleted");
         await stage.PressAsync("Save");
-        await stage.SaysAsync("Nothing of yours was saved");
+        await stage.SaysAsync("Your changes were not saved");
         await Expect(page.Locator(".theirs")).ToContainTextAsync("them");
         await stage.PressAsync("Write mine over it");
         await stage.SaysAsync("Saved as version 3");

@@ -1,9 +1,9 @@
-# Three nodes, Prometheus and Grafana on one machine, to look at and to try:
+# Three nodes, Prometheus and Grafana on one machine, for evaluation:
 #
 #   docker compose -f deploy/compose.yaml up --build
 #
 # The nodes answer at http://127.0.0.1:8001 to 8003, Prometheus at :9090, Grafana at :3000 (no login; it opens on the overview).
-# The nodes speak in plain text to each other and to whoever is in their network: this is for trying, not for production.
+# The nodes use no TLS, and accept any client in their network. Do not use this in production.
 # containers/compose.yaml has TLS and tokens (docs/start/containers.md).
 name: raftcluster
 

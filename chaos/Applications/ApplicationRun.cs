@@ -59,7 +59,7 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
         }
         else if (missed.Count > 0 && hasPassed)
         {
-            Console.Error.WriteLine($"warning: the command ended before it met {string.Join(", ", missed)}");
+            Console.Error.WriteLine($"warning: the command ended before these faults: {string.Join(", ", missed)}");
         }
     }
 

@@ -49,12 +49,12 @@ internal sealed record Judgement(
 
         if (history.End is null)
         {
-            unjudged.Add("the run did not come to its end, so what its end would have shown is unknown");
+            unjudged.Add("the run did not finish, so its final checks are missing");
         }
 
         if (history.Operations.Count == 0)
         {
-            unjudged.Add("there is not one operation");
+            unjudged.Add("the history has no operations");
         }
 
         unjudged.AddRange(
@@ -62,8 +62,7 @@ internal sealed record Judgement(
                 .Operations.GroupBy(operation => operation.Workload)
                 .Where(workload => !workload.Any(operation => operation is { Outcome: Outcome.Ok, Consistency: null }))
                 .Select(workload =>
-                    $"of workload '{workload.Key}', nothing that changes anything succeeded, "
-                    + $"so its check had nothing to look at"
+                    $"no write of the workload '{workload.Key}' succeeded, " + $"so its check had nothing to verify"
                 )
         );
 
@@ -124,7 +123,7 @@ internal sealed record Judgement(
         );
         CheckOf(
             Workload.Copied,
-            "linearizable without a leader",
+            "leaderless rows are linearizable",
             operations => QuorumChecks.Linearizable(operations, unjudged.Add)
         );
         CheckOf(
@@ -151,7 +150,7 @@ internal sealed record Judgement(
             operations => MergedCheck.Judge(operations, history.Faults)
         );
         CheckOf(Workload.Dialogue, "a seen answer has its question", DialogueChecks.QuestionsComeFirst);
-        CheckOf(Workload.Dialogue, "lists without a leader are whole and in order", DialogueChecks.ListsAreWhole);
+        CheckOf(Workload.Dialogue, "leaderless lists are complete and in order", DialogueChecks.ListsAreWhole);
         var sides = QuorumChecks.InPartitions(history);
         Check("both sides of a partition accept w=1", sides.Sum(side => side.Length), QuorumChecks.GoOn(sides));
         Check(
@@ -188,7 +187,7 @@ internal sealed record Judgement(
         new(
             Promise.AnswersAreHonest,
             operation.Key,
-            $"an answer of {operation.Node} that says what became of it",
+            $"a response from {operation.Node} that states the write's outcome",
             operation.Error ?? ""
         )
         {

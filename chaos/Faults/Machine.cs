@@ -31,8 +31,8 @@ internal sealed record Machine(
     public static async Task<Machine> ProbeAsync(string folder, bool disks = true, bool namespaces = true) =>
         new(
             disks ? await PowerProbe.WhyNotAsync(folder) : "the run has no disks of its own",
-            OperatingSystem.IsLinux() ? await Shim.WhyNotAsync(folder) : "it takes Linux",
-            namespaces ? await NetworkProbe.WhyNotAsync() : "it takes --network namespaces",
+            OperatingSystem.IsLinux() ? await Shim.WhyNotAsync(folder) : "it requires Linux",
+            namespaces ? await NetworkProbe.WhyNotAsync() : "it requires --network namespaces",
             MemoryGroup.WhyNot()
         );
 }

@@ -46,7 +46,7 @@ internal sealed class BareMajorityFault(string name, string what, Weather weathe
             .ToList();
         if (healed.Count < context.Majority || views.Any(view => view is not { IsRebuilding: false }))
         {
-            report.Skip("too few nodes are sound");
+            report.Skip("too few nodes are healthy");
             return;
         }
 
@@ -113,7 +113,7 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
         using var claimed = claim;
         if (await context.AwaitLeaderAsync() is not { } old || old == context.Rotten)
         {
-            report.Skip("nobody leads, or the leader's disk can't be trusted");
+            report.Skip("there is no leader, or the leader's disk can't be trusted");
             return;
         }
 
@@ -136,7 +136,7 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
             await context.Network.ResetAsync(ways);
             Directory.Delete(context.Group.DataOf(wiped), recursive: true);
             await Restart.RunAsync(context, [wiped], chance, report);
-            report.TookEffect($"{old.Id} came back beside {wiped.Id}, which had lost its data folder");
+            report.TookEffect($"{old.Id} came back beside {wiped.Id}, which had lost its data directory");
         }
         finally
         {

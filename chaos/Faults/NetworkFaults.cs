@@ -50,7 +50,7 @@ internal sealed class PartitionFault(string name, string what, Shape shape) : Ne
     {
         if (await context.AwaitLeaderAsync() is not { } leader)
         {
-            report.Skip("nobody leads");
+            report.Skip("there is no leader");
             return;
         }
 
@@ -102,7 +102,7 @@ internal sealed class WeatherFault(string name, string what, Weather weather, bo
         var leader = onlyLeader ? await context.AwaitLeaderAsync() : null;
         if (onlyLeader && leader is null)
         {
-            report.Skip("nobody leads");
+            report.Skip("there is no leader");
             return;
         }
 
@@ -140,7 +140,7 @@ internal sealed class ResetFault(string name, string what) : NetworkFault(name, 
 internal static class Weathers
 {
     /// <summary>Why a fault needs proxies.</summary>
-    public const string OnlyProxies = "only proxies can hold back what is said: --network proxies";
+    public const string OnlyProxies = "delaying traffic requires --network proxies";
 
     /// <summary>
     /// Applies the conditions and removes them again. The fault took effect if any traffic was affected.
@@ -167,7 +167,7 @@ internal static class Weathers
         var affected = await context.Network.AffectedAsync(ways) - before;
         if (affected > 0)
         {
-            report.TookEffect($"{affected} {context.Network.Toll} on {ways.Count} ways for {hold.TotalSeconds:0.0} s");
+            report.TookEffect($"{affected} {context.Network.Toll} on {ways.Count} links for {hold.TotalSeconds:0.0} s");
         }
     }
 }

@@ -14,7 +14,7 @@ internal sealed class HandOverFault(string name, string what, bool drain) : Faul
     {
         if (await context.AwaitLeaderAsync() is not { } leader)
         {
-            report.Skip("nobody leads");
+            report.Skip("there is no leader");
             return;
         }
 
@@ -49,7 +49,7 @@ internal sealed class HandOverFault(string name, string what, bool drain) : Faul
                 )
             )
             {
-                report.Say($"{leader.Id} is drained still");
+                report.Say($"{leader.Id} is still drained");
             }
         }
     }
@@ -159,7 +159,7 @@ internal sealed class FallBehindFault(string name, string what) : Fault(name, wh
             await node.GoneAsync();
             if (await AwaitAsync(context, node) is { } last)
             {
-                report.TookEffect($"the leader's log begins behind {last}");
+                report.TookEffect($"the leader's log begins after {last}");
             }
 
             await Restart.RunAsync(context, nodes, chance, report);
@@ -220,7 +220,7 @@ internal sealed class ClockFault(string name, string what, bool ofLeader = false
             : null;
         if (node is null)
         {
-            report.Skip(ofLeader ? "nobody leads" : "no node is up");
+            report.Skip(ofLeader ? "there is no leader" : "no node is up");
             return;
         }
 

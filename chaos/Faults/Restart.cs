@@ -34,7 +34,7 @@ internal static class Restart
                     _bound,
                     () => Task.FromResult(context.Journal.Acknowledged > acknowledged + 20 ? context : null),
                     CancellationToken.None
-                ) ?? Fail(context, first, "writes that go on with a majority");
+                ) ?? Fail(context, first, "successful writes with a majority");
             await StartAsync(context, [.. order.Except(first)]);
         }
     }
@@ -60,7 +60,7 @@ internal static class Restart
 
         if (!await Until.IsAsync(_bound, IsRebuiltAsync))
         {
-            _ = Fail(context, [node], "a node that is rebuilt after it lost its folder");
+            _ = Fail(context, [node], "a node that is rebuilt after it lost its data directory");
         }
     }
 

@@ -47,7 +47,7 @@ internal static class Whoms
         if (taken is null)
         {
             report.Skip(
-                leader is null ? "nobody leads" : "the nodes it would meet are down or in another fault's hands"
+                leader is null ? "there is no leader" : "the target nodes are down or affected by another fault"
             );
             return null;
         }
@@ -117,7 +117,7 @@ internal sealed class KillFault(string name, string what, Whom whom) : Fault(nam
             }
 
             await Task.WhenAll(nodes.Select(node => node.GoneAsync()));
-            report.TookEffect($"{nodes.Count} processes ended");
+            report.TookEffect($"{nodes.Count} processes killed");
             if (whom == Whom.All)
             {
                 report.KilledAll++;

@@ -11,7 +11,7 @@ internal sealed class UnplugFault(string name, string what) : Fault(name, what)
 {
     /// <inheritdoc/>
     public override string? WhyNotIn(NetworkKind network) =>
-        network == NetworkKind.Namespaces ? null : "a node has a link of its own with --network namespaces alone";
+        network == NetworkKind.Namespaces ? null : "it requires --network namespaces";
 
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)

@@ -380,7 +380,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         await subscribers.CatchUpAsync();
         await subscribers.LeaveBacklogAsync();
         await new Ending(Context).RunAsync(load, doing => Phase = doing);
-        Phase = "recovering the tables without a leader";
+        Phase = "recovering the leaderless tables";
         await using (var rejoined = new CopyRecovery(Context, new Random(_asked.Seed)))
         {
             await rejoined.RunAsync();
@@ -388,7 +388,7 @@ internal sealed class ChaosRun : IAsyncDisposable
 
         Phase = "restoring backups";
         await backups.RestoreAllAsync();
-        Phase = "recovering a node's folder";
+        Phase = "recovering a node's data directory";
         await backups.RecoverAsync();
     }
 
@@ -438,9 +438,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         }
         else
         {
-            Violate(
-                new Violation(Promise.NodesRecover, node.Id, "a process that goes on, for nothing ended it", node.End)
-            );
+            Violate(new Violation(Promise.NodesRecover, node.Id, "a running process, as no fault killed it", node.End));
         }
     }
 

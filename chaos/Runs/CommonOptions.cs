@@ -20,23 +20,23 @@ internal sealed class CommonOptions(string defaultFaults)
 
     private readonly Option<string> _faults = new("--faults")
     {
-        Description = "Names with commas between (see 'list'), all, or none.",
+        Description = "The faults to inject: comma-separated names (see 'list'), all, or none.",
         DefaultValueFactory = _ => defaultFaults,
     };
 
     private readonly Option<string?> _scenario = new("--scenario")
     {
-        Description = "A file that says what happens when, instead of the seed.",
+        Description = "A file with a schedule of faults, which replaces the schedule from --seed.",
     };
 
     private readonly Option<string?> _folder = new("--folder")
     {
-        Description = "A new folder for history, logs and report; by default a temporary one.",
+        Description = "A new directory for history, logs and report; by default a temporary one.",
     };
 
     private readonly Option<string?> _program = new("--program")
     {
-        Description = "Another raftcluster-node than the one that comes with this program.",
+        Description = "The raftcluster-node binary to run instead of the bundled one.",
     };
 
     /// <summary>Makes an option that takes a duration.</summary>
@@ -52,7 +52,7 @@ internal sealed class CommonOptions(string defaultFaults)
                     return time;
                 }
 
-                result.AddError($"{name} '{result.Tokens[0].Value}' is no time from 10s to 24h.");
+                result.AddError($"{name} '{result.Tokens[0].Value}' must be a duration from 10s to 24h.");
                 return default;
             },
         };

@@ -27,7 +27,7 @@ internal sealed class Ending(FaultContext context)
             (await IndexedTable.VerifyAsync(context.World, _bound)).ForEach(context.Violate);
         }
 
-        tell("comparing copies");
+        tell("comparing replicas");
         await CopyAudit.RunAllAsync(context);
         await CompareNodesAsync(load, tell);
     }

@@ -21,14 +21,14 @@ internal static partial class RunCommand
         var time = CommonOptions.Time("--time", "How long faults are injected: 90s, 10m, 1h.", TimeSpan.FromMinutes(2));
         var load = new Option<int>("--load")
         {
-            Description = "How many times as many clients as usual, 1 to 16.",
+            Description = "Multiplies the number of clients: 1 to 16.",
             DefaultValueFactory = _ => 1,
         };
         load.Validators.Add(result =>
         {
             if (result.GetValueOrDefault<int>() is < 1 or > 16)
             {
-                result.AddError("--load is 1 to 16.");
+                result.AddError("--load must be 1 to 16.");
             }
         });
         var replicas = new Option<int>("--replicas")
@@ -39,18 +39,18 @@ internal static partial class RunCommand
         {
             if (result.GetValueOrDefault<int>() is < 0 or > 6)
             {
-                result.AddError("--replicas is 0 to 6.");
+                result.AddError("--replicas must be 0 to 6.");
             }
         });
         var cycles = new Option<bool>("--cycles")
         {
             Description =
-                "Kill all nodes, and cut all power, many times as often as by turns: "
+                "Kill all nodes, and cut all power, much more often than usual: "
                 + "about half of the faults that are injected.",
         };
         var placed = new Option<bool>("--placed")
         {
-            Description = "Keep three copies of the rows without a leader among the nodes, and move them all the time.",
+            Description = "Shard the leaderless tables with three replicas, and move their partitions continuously.",
         };
         var indexes = new Option<bool>("--indexes")
         {
@@ -63,7 +63,7 @@ internal static partial class RunCommand
         var network = new Option<string>("--network")
         {
             Description =
-                "What is between nodes: proxies of the harness, or network namespaces on a bridge (root; takes ip, "
+                "How nodes are connected: by the harness's proxies, or by bridged network namespaces (needs root, ip, "
                 + "nft and nsenter).",
             DefaultValueFactory = _ => Proxies,
         };
@@ -71,7 +71,7 @@ internal static partial class RunCommand
         var links = Distance.Option();
         var mutant = new Option<string?>("--mutant")
         {
-            Description = "What a node that was built for chaos does wrong on purpose; see 'mutants'.",
+            Description = "The deliberate bug to enable in a chaos build of the node; see 'mutants'.",
             Hidden = Installation.IsPackaged,
         };
         var command = new Command(
@@ -117,10 +117,10 @@ internal static partial class RunCommand
     /// <summary>Makes <c>check</c>.</summary>
     public static Command CreateCheck()
     {
-        var folder = new Argument<string>("folder") { Description = "A run's folder." };
+        var folder = new Argument<string>("folder") { Description = "The directory of a run." };
         var command = new Command(
             "check",
-            "Checks the history of a run again, and rewrites its report. It exits as the run did."
+            "Checks the history of a run again, and rewrites its report. The exit codes are those of the run."
         )
         {
             folder,
@@ -196,7 +196,7 @@ internal static partial class RunCommand
             faults = options.Faults == "all" ? offered : FaultList.Parse(options.Faults, out unknown);
             if (unknown is not null)
             {
-                throw new HarnessException($"'{unknown}' is no fault; 'list' shows them all");
+                throw new HarnessException($"'{unknown}' is not a fault; 'list' shows them all");
             }
 
             if (options.Scenario is { } file)
@@ -220,7 +220,7 @@ internal static partial class RunCommand
             option = $"--folder {options.Folder}";
             if (Directory.CreateDirectory(options.Folder).EnumerateFileSystemInfos().Any())
             {
-                throw new HarnessException("it is not empty, and a run takes a new one");
+                throw new HarnessException("it is not empty; a run needs a new or empty directory");
             }
         }
         catch (Exception wrong)

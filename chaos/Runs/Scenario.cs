@@ -49,7 +49,7 @@ internal sealed record Scenario
                         new PlannedFault(
                             TimeSpan.FromSeconds(step.At),
                             FaultList.All.FirstOrDefault(fault => fault.Name == step.Fault)
-                                ?? throw new HarnessException($"'{step.Fault}' is no fault; 'list' shows them all"),
+                                ?? throw new HarnessException($"'{step.Fault}' is not a fault; 'list' shows them all"),
                             TimeSpan.FromSeconds(step.For),
                             unchecked((Seed * 1_000_003) + number)
                         )

@@ -11,7 +11,7 @@ image:
   # The names of Secrets.
   pullSecrets: []
 
-# The beginning of all objects' names. Empty for RELEASE-raftcluster. Another name is another cluster.
+# The prefix of all object names. Empty for RELEASE-raftcluster. Changing it creates a different cluster.
 fullnameOverride: ""
 # Labels for all objects, and for the nodes' pods.
 commonLabels: {}
@@ -53,7 +53,7 @@ options:
   log-format: json
 
 # The chart generates a CA and a token once, and keeps them. Under 'helm template', which can't see them, a Job does that.
-# It refuses an upgrade that would give the pods new ones in the place of others. true allows that, and puts new secrets
+# It refuses an upgrade that would replace the pods' existing CA or token. true allows that, and puts new secrets
 # into every output of 'helm template'.
 generateSecrets: false
 
@@ -85,7 +85,7 @@ archive:
   every: 10s
   backupEvery: 24h
   backupKeep: 7
-  # Tables without a leader are only in backups. To save them each hour, set backupEvery: 1h, and
+  # Leaderless tables are only in backups. To save them each hour, set backupEvery: 1h, and
   # options: { backup-increments: 23 }.
   # Public keys of age, to which all files are encrypted.
   recipients: []
@@ -105,7 +105,7 @@ restore:
   enabled: false
   # RFC 3339. Empty for the newest revision.
   toTime: ""
-  # One of the histories that 'raftctl backup list' shows, if there are several.
+  # One of the cluster's incarnations ("histories") that 'raftctl backup list' shows, if there are several.
   history: ""
   # A Secret with age's private keys under the key 'identity', for an encrypted archive.
   identitySecret: ""
@@ -147,7 +147,7 @@ networkPolicy:
       podSelector:
         matchLabels: { raftcluster.client: "true" }
 
-# Either is required or preferred.
+# Each of these is 'required' or 'preferred'.
 spread:
   hosts: required
   zones: preferred
@@ -177,7 +177,7 @@ podSecurityContext:
 # These apply to the nodes alone.
 # A podAntiAffinity here replaces that of spread.hosts.
 affinity: {}
-# Members of the probes to replace, as in liveness: { failureThreshold: 6 }.
+# Fields of the probes to override, as in liveness: { failureThreshold: 6 }.
 probes: { startup: {}, liveness: {}, readiness: {} }
 disruptionBudget: { enabled: true, maxUnavailable: 1 }
 podAnnotations: {}

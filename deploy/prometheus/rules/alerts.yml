@@ -16,7 +16,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} knows no leader, and others do'
+          summary: '{{ $labels.instance }} has no leader, although other nodes have one'
           runbook: docs/runbooks/RaftClusterNodeWithoutLeader.md
       - alert: RaftClusterFrequentLeaderChanges
         expr: 'max by (job) (increase(raftcluster_leader_changes_total[15m])) > 4'
@@ -40,7 +40,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'one more voter lost, and {{ $labels.job }} can write nothing'
+          summary: '{{ $labels.job }} will lose its quorum if one more voter fails'
           runbook: docs/runbooks/RaftClusterQuorumAtRisk.md
       - alert: RaftClusterLinkDown
         expr: 'raftcluster_peer_link_up == 0 and on (job, peer) label_replace(raftcluster_node_info, "peer", "$1", "node", "(.*)")'
@@ -48,7 +48,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} cannot connect to {{ $labels.peer }}, although both run'
+          summary: '{{ $labels.instance }} cannot connect to {{ $labels.peer }}, although both are running'
           runbook: docs/runbooks/RaftClusterLinkDown.md
       - alert: RaftClusterLeaderUnreachable
         expr: 'min without (check) (raftcluster_health_check{check="leader"}) == 0 and on (job, instance) raftcluster_has_leader == 1'
@@ -64,7 +64,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'more than one node of {{ $labels.job }} leads: clients write to separate clusters'
+          summary: 'more than one node of {{ $labels.job }} is a leader: clients write to separate clusters'
           runbook: docs/runbooks/RaftClusterTwoLeaders.md
       - alert: RaftClusterIdChanged
         expr: 'count by (job) (count by (job, incarnation) (last_over_time(raftcluster_incarnation_info[6h]))) > 1 or count by (job) (last_over_time(raftcluster_incarnation_info[6h])) and on (job) (raftcluster_revision == 0 and on (job, instance) raftcluster_is_leader == 1)'
@@ -80,7 +80,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} admits clients that the other nodes reject'
+          summary: '{{ $labels.instance }} accepts unauthenticated clients that the other nodes reject'
           runbook: docs/runbooks/RaftClusterNodeWithoutAuthentication.md
       - alert: RaftClusterOptionsDiffer
         expr: 'count by (job) (count_values by (job) ("hash", raftcluster_options_hash and on (job, instance) raftcluster_is_voter == 1)) > 1'
@@ -112,7 +112,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} needs more than 100 ms to get its log to the disk, one time in a hundred'
+          summary: 'the p99 fsync latency of the Raft log on {{ $labels.instance }} is above 100 ms'
           runbook: docs/runbooks/RaftClusterSlowLogSync.md
       - alert: RaftClusterDiskStalled
         expr: '(raftcluster_disk_stalled == 1 or min without (check) (raftcluster_health_check{check="store"}) == 0) unless on (job, instance) raftcluster_is_replica == 1'
@@ -120,7 +120,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the disk of {{ $labels.instance }} hangs, or takes no writes'
+          summary: 'the disk of {{ $labels.instance }} is stalled, or rejects writes'
           runbook: docs/runbooks/RaftClusterDiskStalled.md
       - alert: RaftClusterDiskSlow
         expr: 'raftcluster_disk_slow == 1'
@@ -144,7 +144,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'writes of {{ $labels.job }} take more than half a second to be committed, one time in a hundred'
+          summary: 'the p99 commit latency of {{ $labels.job }} is above 500 ms'
           runbook: docs/runbooks/RaftClusterSlowCommits.md
       - alert: RaftClusterDiskLow
         expr: 'raftcluster_disk_low == 1 unless on (job, instance) raftcluster_is_replica == 1'
@@ -152,7 +152,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the disk of {{ $labels.instance }} is below its reserve: only writes that free space are accepted'
+          summary: 'free disk space on {{ $labels.instance }} is below the reserve: only writes that free space are accepted'
           runbook: docs/runbooks/RaftClusterDiskLow.md
       - alert: RaftClusterReplicaDiskFault
         expr: '(raftcluster_disk_low == 1 or raftcluster_disk_stalled == 1 or min without (check) (raftcluster_health_check{check="store"}) == 0 or raftcluster_scrub_damaged == 1) and on (job, instance) raftcluster_is_replica == 1'
@@ -160,7 +160,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the disk of the read replica {{ $labels.instance }} is low, stalled or corrupt'
+          summary: 'the disk of the read replica {{ $labels.instance }} is almost full, stalled or corrupt'
           runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
       - alert: RaftClusterDiskFilling
         expr: 'raftcluster_disk_free_bytes < 0.5 * raftcluster_disk_size_bytes and predict_linear(raftcluster_disk_free_bytes[1h], 4 * 3600) < raftcluster_disk_reserve_bytes + raftcluster_disk_working_bytes'
@@ -168,7 +168,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the disk of {{ $labels.instance }} will be below its reserve in four hours'
+          summary: 'free disk space on {{ $labels.instance }} will be below the reserve in four hours'
           runbook: docs/runbooks/RaftClusterDiskFilling.md
       - alert: RaftClusterDiverged
         expr: 'raftcluster_state_check_hash != on (job) group_left () max by (job) (raftcluster_state_check_hash and on (job, instance) raftcluster_is_leader == 1) and on (job, instance) raftcluster_state_check_index == on (job) group_left () max by (job) (raftcluster_state_check_index and on (job, instance) raftcluster_is_leader == 1)'
@@ -176,7 +176,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} has other rows than its leader after the same entry'
+          summary: '{{ $labels.instance }} has diverged: its rows differ from those of the leader at the same log index'
           runbook: docs/runbooks/RaftClusterDiverged.md
       - alert: RaftClusterNotCompared
         expr: 'increase(raftcluster_state_comparisons_total[10m]) == 0 and on (job, instance) raftcluster_is_leader == 0 and on (job, instance) raftcluster_has_leader == 1'
@@ -216,7 +216,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'RocksDB of {{ $labels.instance }} holds writes back'
+          summary: 'RocksDB on {{ $labels.instance }} is stalling writes'
           runbook: docs/runbooks/RaftClusterStoreStalled.md
       - alert: RaftClusterDamaged
         expr: 'raftcluster_scrub_damaged == 1 unless on (job, instance) raftcluster_is_replica == 1'
@@ -224,7 +224,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} has a damaged file'
+          summary: '{{ $labels.instance }} has a corrupt file'
           runbook: docs/runbooks/RaftClusterDamaged.md
       - alert: RaftClusterRebuilding
         expr: 'raftcluster_rebuilding == 1'
@@ -232,7 +232,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has been filled from the others for half an hour'
+          summary: '{{ $labels.instance }} has been rebuilding its data from the other nodes for half an hour'
           runbook: docs/runbooks/RaftClusterRebuilding.md
       - alert: RaftClusterSnapshotFailing
         expr: '(increase(raftcluster_snapshots_sent_total{result="broken"}[15m]) >= 3 unless on (job, instance) increase(raftcluster_snapshots_sent_total{result="installed"}[15m]) > 0) or increase(raftcluster_snapshots_received_total{result="unfit"}[15m]) > 0'
@@ -240,7 +240,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'snapshots of {{ $labels.instance }} break off, or are not fit to be installed'
+          summary: 'snapshots of {{ $labels.instance }} fail to transfer or to install'
           runbook: docs/runbooks/RaftClusterSnapshotFailing.md
       - alert: RaftClusterBackupFailed
         expr: 'raftcluster_backup_failing == 1'
@@ -272,7 +272,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the certificate of {{ $labels.instance }} holds for less than two weeks'
+          summary: 'the certificate of {{ $labels.instance }} expires in less than two weeks'
           runbook: docs/runbooks/RaftClusterCertificateExpires.md
       - alert: RaftClusterHighErrorRate
         expr: 'raftcluster:http_errors:ratio_5m > 0.05 or raftcluster:etcd_errors:ratio_5m > 0.05'
@@ -288,7 +288,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has an incomplete replica of a table without a leader'
+          summary: '{{ $labels.instance }} has an incomplete replica of a leaderless table'
           runbook: docs/runbooks/RaftClusterCopyIncomplete.md
       - alert: RaftClusterRowsSetAside
         expr: 'raftcluster_leaderless_lost_files > 0'
@@ -296,7 +296,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has set aside rows of a table without a leader'
+          summary: '{{ $labels.instance }} has quarantined rows of a leaderless table'
           runbook: docs/runbooks/RaftClusterRowsSetAside.md
       - alert: RaftClusterCopyBehind
         expr: 'raftcluster_leaderless_waiting_rows > 0'
@@ -304,14 +304,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.peer }} does not accept rows of tables without a leader from {{ $labels.instance }}'
+          summary: '{{ $labels.peer }} does not accept rows of leaderless tables from {{ $labels.instance }}'
           runbook: docs/runbooks/RaftClusterCopyBehind.md
       - alert: RaftClusterInternalErrors
         expr: 'increase(raftcluster_internal_errors_total[15m]) > 0'
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has met a bug'
+          summary: '{{ $labels.instance }} has had an internal error, which indicates a bug'
           runbook: docs/runbooks/RaftClusterInternalErrors.md
       - alert: RaftClusterOverloaded
         expr: 'sum by (job) (rate(raftcluster_proposals_total{outcome="overloaded"}[5m])) > 0'
@@ -335,7 +335,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} forgets outcomes of writes before their time'
+          summary: '{{ $labels.instance }} evicts idempotency keys early, so a late retry may be applied twice'
           runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
       - alert: RaftClusterSiteLinkWaits
         expr: 'max by (job, site) (raftcluster_site_waiting) > 0'
@@ -343,7 +343,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the link of {{ $labels.job }} to the site {{ $labels.site }} waits'
+          summary: 'replication to {{ $labels.job }} from the site {{ $labels.site }} is suspended'
           runbook: docs/runbooks/RaftClusterSiteLinkWaits.md
       - alert: RaftClusterSiteBacklogHigh
         expr: 'raftcluster_site_backlog_ratio > 0.5'
@@ -351,7 +351,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.job }} has used half of the backlog for the site {{ $labels.site }}'
+          summary: '{{ $labels.job }} has used half of its replication backlog limit for the site {{ $labels.site }}'
           runbook: docs/runbooks/RaftClusterSiteBacklogHigh.md
       - alert: RaftClusterSiteClocksApart
         expr: 'abs(raftcluster_site_clock_offset_seconds) > 1'
@@ -367,7 +367,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.job }} lacks what the site {{ $labels.site }} wrote more than a minute ago'
+          summary: '{{ $labels.job }} has not yet replicated what the site {{ $labels.site }} wrote more than a minute ago'
           runbook: docs/runbooks/RaftClusterSiteBehind.md
       - alert: RaftClusterSiteRowsAtRisk
         expr: 'max by (job, site, kind) (raftcluster_site_warning) > 0'
@@ -383,7 +383,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'rows of {{ $labels.job }} have had several versions for an hour, and are still unresolved'
+          summary: 'rows of {{ $labels.job }} have had unresolved conflicts for an hour'
           runbook: docs/runbooks/RaftClusterConflictsOpen.md
       - alert: RaftClusterSubscriptionLagging
         expr: 'max by (job, subscription) (raftcluster_subscription_lag_seconds) > 600'
@@ -399,7 +399,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has had no success for an hour'
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has had no successful delivery for an hour'
           runbook: docs/runbooks/RaftClusterSubscriptionFailing.md
       - alert: RaftClusterSubscriptionHoldEnding
         expr: 'max by (job, subscription) (raftcluster_subscription_hold_ratio) > 0.8'
@@ -407,7 +407,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} is about to lose history'
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} is about to lose undelivered events to compaction'
           runbook: docs/runbooks/RaftClusterSubscriptionHoldEnding.md
       - alert: RaftClusterSubscriptionLost
         expr: 'max by (job, subscription) (raftcluster_subscription_state{state="lost"}) > 0'
@@ -415,7 +415,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has lost history and delivers nothing'
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has lost the history that it needs, and delivers nothing'
           runbook: docs/runbooks/RaftClusterSubscriptionLost.md
       - alert: RaftClusterSubscriptionDeadLetters
         expr: 'max by (job, subscription) (raftcluster_subscription_dead_letters) > 0'

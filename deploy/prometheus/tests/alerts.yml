@@ -54,7 +54,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 knows no leader, and others do'
+              summary: 'n1:8001 has no leader, although other nodes have one'
               runbook: docs/runbooks/RaftClusterNodeWithoutLeader.md
   - name: RaftClusterNodeWithoutLeader stays quiet
     interval: 1m
@@ -148,7 +148,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'one more voter lost, and raftcluster can write nothing'
+              summary: 'raftcluster will lose its quorum if one more voter fails'
               runbook: docs/runbooks/RaftClusterQuorumAtRisk.md
   - name: RaftClusterQuorumAtRisk stays quiet
     interval: 1m
@@ -178,7 +178,7 @@ tests:
               instance: 'n1:8001'
               peer: 'n2'
             exp_annotations:
-              summary: 'n1:8001 cannot connect to n2, although both run'
+              summary: 'n1:8001 cannot connect to n2, although both are running'
               runbook: docs/runbooks/RaftClusterLinkDown.md
   - name: RaftClusterLinkDown stays quiet
     interval: 1m
@@ -237,7 +237,7 @@ tests:
               severity: critical
               job: 'raftcluster'
             exp_annotations:
-              summary: 'more than one node of raftcluster leads: clients write to separate clusters'
+              summary: 'more than one node of raftcluster is a leader: clients write to separate clusters'
               runbook: docs/runbooks/RaftClusterTwoLeaders.md
   - name: RaftClusterTwoLeaders stays quiet
     interval: 1m
@@ -321,7 +321,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 admits clients that the other nodes reject'
+              summary: 'n1:8001 accepts unauthenticated clients that the other nodes reject'
               runbook: docs/runbooks/RaftClusterNodeWithoutAuthentication.md
   - name: RaftClusterNodeWithoutAuthentication stays quiet
     interval: 1m
@@ -444,7 +444,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 needs more than 100 ms to get its log to the disk, one time in a hundred'
+              summary: 'the p99 fsync latency of the Raft log on n1:8001 is above 100 ms'
               runbook: docs/runbooks/RaftClusterSlowLogSync.md
   - name: RaftClusterSlowLogSync stays quiet
     interval: 1m
@@ -476,7 +476,7 @@ tests:
               severity: warning
               job: 'raftcluster'
             exp_annotations:
-              summary: 'writes of raftcluster take more than half a second to be committed, one time in a hundred'
+              summary: 'the p99 commit latency of raftcluster is above 500 ms'
               runbook: docs/runbooks/RaftClusterSlowCommits.md
   - name: RaftClusterSlowCommits stays quiet
     interval: 1m
@@ -505,7 +505,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the disk of n1:8001 is below its reserve: only writes that free space are accepted'
+              summary: 'free disk space on n1:8001 is below the reserve: only writes that free space are accepted'
               runbook: docs/runbooks/RaftClusterDiskLow.md
   - name: RaftClusterDiskLow stays quiet
     interval: 1m
@@ -551,21 +551,21 @@ tests:
               job: 'raftcluster'
               instance: 'r1:8001'
             exp_annotations:
-              summary: 'the disk of the read replica r1:8001 is low, stalled or corrupt'
+              summary: 'the disk of the read replica r1:8001 is almost full, stalled or corrupt'
               runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
           - exp_labels:
               severity: warning
               job: 'raftcluster'
               instance: 'r2:8001'
             exp_annotations:
-              summary: 'the disk of the read replica r2:8001 is low, stalled or corrupt'
+              summary: 'the disk of the read replica r2:8001 is almost full, stalled or corrupt'
               runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
           - exp_labels:
               severity: warning
               job: 'raftcluster'
               instance: 'r3:8001'
             exp_annotations:
-              summary: 'the disk of the read replica r3:8001 is low, stalled or corrupt'
+              summary: 'the disk of the read replica r3:8001 is almost full, stalled or corrupt'
               runbook: docs/runbooks/RaftClusterReplicaDiskFault.md
   - name: RaftClusterReplicaDiskFault stays quiet
     interval: 1m
@@ -602,7 +602,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the disk of n1:8001 will be below its reserve in four hours'
+              summary: 'free disk space on n1:8001 will be below the reserve in four hours'
               runbook: docs/runbooks/RaftClusterDiskFilling.md
   - name: RaftClusterDiskFilling stays quiet
     interval: 1m
@@ -649,7 +649,7 @@ tests:
               job: 'raftcluster'
               instance: 'n3:8001'
             exp_annotations:
-              summary: 'n3:8001 has other rows than its leader after the same entry'
+              summary: 'n3:8001 has diverged: its rows differ from those of the leader at the same log index'
               runbook: docs/runbooks/RaftClusterDiverged.md
   - name: RaftClusterDiverged stays quiet
     interval: 1m
@@ -802,7 +802,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'RocksDB of n1:8001 holds writes back'
+              summary: 'RocksDB on n1:8001 is stalling writes'
               runbook: docs/runbooks/RaftClusterStoreStalled.md
   - name: RaftClusterStoreStalled stays quiet
     interval: 1m
@@ -829,7 +829,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 has a damaged file'
+              summary: 'n1:8001 has a corrupt file'
               runbook: docs/runbooks/RaftClusterDamaged.md
   - name: RaftClusterDamaged stays quiet
     interval: 1m
@@ -854,7 +854,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 has been filled from the others for half an hour'
+              summary: 'n1:8001 has been rebuilding its data from the other nodes for half an hour'
               runbook: docs/runbooks/RaftClusterRebuilding.md
   - name: RaftClusterRebuilding stays quiet
     interval: 1m
@@ -882,7 +882,7 @@ tests:
               instance: 'n1:8001'
               result: 'broken'
             exp_annotations:
-              summary: 'snapshots of n1:8001 break off, or are not fit to be installed'
+              summary: 'snapshots of n1:8001 fail to transfer or to install'
               runbook: docs/runbooks/RaftClusterSnapshotFailing.md
   - name: RaftClusterSnapshotFailing stays quiet
     interval: 1m
@@ -997,7 +997,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the certificate of n1:8001 holds for less than two weeks'
+              summary: 'the certificate of n1:8001 expires in less than two weeks'
               runbook: docs/runbooks/RaftClusterCertificateExpires.md
   - name: RaftClusterCertificateExpires stays quiet
     interval: 1m
@@ -1090,7 +1090,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the disk of n1:8001 hangs, or takes no writes'
+              summary: 'the disk of n1:8001 is stalled, or rejects writes'
               runbook: docs/runbooks/RaftClusterDiskStalled.md
   - name: RaftClusterDiskStalled fires by the probe alone
     interval: 1m
@@ -1106,7 +1106,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'the disk of n1:8001 hangs, or takes no writes'
+              summary: 'the disk of n1:8001 is stalled, or rejects writes'
               runbook: docs/runbooks/RaftClusterDiskStalled.md
   - name: RaftClusterDiskStalled stays quiet
     interval: 1m
@@ -1185,7 +1185,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 has an incomplete replica of a table without a leader'
+              summary: 'n1:8001 has an incomplete replica of a leaderless table'
               runbook: docs/runbooks/RaftClusterCopyIncomplete.md
   - name: RaftClusterCopyIncomplete stays quiet
     interval: 1m
@@ -1210,7 +1210,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 has set aside rows of a table without a leader'
+              summary: 'n1:8001 has quarantined rows of a leaderless table'
               runbook: docs/runbooks/RaftClusterRowsSetAside.md
   - name: RaftClusterRowsSetAside stays quiet
     interval: 1m
@@ -1236,7 +1236,7 @@ tests:
               instance: 'n1:8001'
               peer: 'n2'
             exp_annotations:
-              summary: 'n2 does not accept rows of tables without a leader from n1:8001'
+              summary: 'n2 does not accept rows of leaderless tables from n1:8001'
               runbook: docs/runbooks/RaftClusterCopyBehind.md
   - name: RaftClusterCopyBehind stays quiet
     interval: 1m
@@ -1261,7 +1261,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 has met a bug'
+              summary: 'n1:8001 has had an internal error, which indicates a bug'
               runbook: docs/runbooks/RaftClusterInternalErrors.md
   - name: RaftClusterInternalErrors stays quiet
     interval: 1m
@@ -1338,7 +1338,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 forgets outcomes of writes before their time'
+              summary: 'n1:8001 evicts idempotency keys early, so a late retry may be applied twice'
               runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
   - name: RaftClusterIdempotencyKeysFull fires at the size limit
     interval: 1m
@@ -1354,7 +1354,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 forgets outcomes of writes before their time'
+              summary: 'n1:8001 evicts idempotency keys early, so a late retry may be applied twice'
               runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
   - name: RaftClusterIdempotencyKeysFull stays quiet
     interval: 1m
@@ -1381,7 +1381,7 @@ tests:
               job: 'raftcluster'
               site: 'us'
             exp_annotations:
-              summary: 'the link of raftcluster to the site us waits'
+              summary: 'replication to raftcluster from the site us is suspended'
               runbook: docs/runbooks/RaftClusterSiteLinkWaits.md
   - name: RaftClusterSiteLinkWaits stays quiet
     interval: 1m
@@ -1407,7 +1407,7 @@ tests:
               instance: 'n1:8001'
               site: 'us'
             exp_annotations:
-              summary: 'raftcluster has used half of the backlog for the site us'
+              summary: 'raftcluster has used half of its replication backlog limit for the site us'
               runbook: docs/runbooks/RaftClusterSiteBacklogHigh.md
   - name: RaftClusterSiteBacklogHigh stays quiet
     interval: 1m
@@ -1487,7 +1487,7 @@ tests:
               instance: 'n1:8001'
               site: 'us'
             exp_annotations:
-              summary: 'raftcluster lacks what the site us wrote more than a minute ago'
+              summary: 'raftcluster has not yet replicated what the site us wrote more than a minute ago'
               runbook: docs/runbooks/RaftClusterSiteBehind.md
   - name: RaftClusterSiteBehind stays quiet
     interval: 1m
@@ -1513,7 +1513,7 @@ tests:
               severity: warning
               job: 'raftcluster'
             exp_annotations:
-              summary: 'rows of raftcluster have had several versions for an hour, and are still unresolved'
+              summary: 'rows of raftcluster have had unresolved conflicts for an hour'
               runbook: docs/runbooks/RaftClusterConflictsOpen.md
   - name: RaftClusterConflictsOpen stays quiet
     interval: 1m
@@ -1563,7 +1563,7 @@ tests:
               job: 'raftcluster'
               subscription: 'jobs'
             exp_annotations:
-              summary: 'the subscription jobs of raftcluster has had no success for an hour'
+              summary: 'the subscription jobs of raftcluster has had no successful delivery for an hour'
               runbook: docs/runbooks/RaftClusterSubscriptionFailing.md
   - name: RaftClusterSubscriptionFailing stays quiet
     interval: 1m
@@ -1588,7 +1588,7 @@ tests:
               job: 'raftcluster'
               subscription: 'jobs'
             exp_annotations:
-              summary: 'the subscription jobs of raftcluster is about to lose history'
+              summary: 'the subscription jobs of raftcluster is about to lose undelivered events to compaction'
               runbook: docs/runbooks/RaftClusterSubscriptionHoldEnding.md
   - name: RaftClusterSubscriptionHoldEnding stays quiet
     interval: 1m
@@ -1613,7 +1613,7 @@ tests:
               job: 'raftcluster'
               subscription: 'jobs'
             exp_annotations:
-              summary: 'the subscription jobs of raftcluster has lost history and delivers nothing'
+              summary: 'the subscription jobs of raftcluster has lost the history that it needs, and delivers nothing'
               runbook: docs/runbooks/RaftClusterSubscriptionLost.md
   - name: RaftClusterSubscriptionLost stays quiet
     interval: 1m

@@ -155,7 +155,7 @@ const wrong: [object, RegExp][] = [
   [{ storage: { size: '10GB' } }, /size/],
   [{ resources: { limit: { memory: '1Gi' } } }, /limit/],
   [{ options: { 'keep-histroy': '1h' } }, /keep-histroy is not an option/],
-  [{ options: { members: 'a' } }, /the chart's to set/],
+  [{ options: { members: 'a' } }, /is set by the chart/],
   [{ options: { listen: '10.0.0.1' } }, /options.listen must be/],
   [{ tls: { extraNames: ['10.0.0.256'] } }, /extraNames/],
   [{ options: { 'tls-client-required': true } }, /would reject the probes/],
@@ -168,7 +168,7 @@ const wrong: [object, RegExp][] = [
   [{ archive: { recipients: ['AGE-SECRET-KEY-1'] } }, /recipients/],
   [{ signIn: { issuers } }, /signIn.allow must name/],
   [{ signIn: { issuers }, auth: { enabled: false } }, /need auth.enabled/],
-  [{ removedMembers: ['raftcluster-3'], replicas: 5 }, /Take it out/],
+  [{ removedMembers: ['raftcluster-3'], replicas: 5 }, /Delete it from that list/],
 ]
 for (const [values, message] of wrong) {
   test(`${JSON.stringify(values)} is rejected`, () =>

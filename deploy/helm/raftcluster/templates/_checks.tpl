@@ -18,7 +18,7 @@
 {{- end }}
 {{- range $option, $_ := $values.options }}
   {{- if has $option $reserved }}
-    {{- fail (printf "options.%s is the chart's to set. See values.yaml for the value that controls it." $option) }}
+    {{- fail (printf "options.%s is set by the chart. See values.yaml for the value that controls it." $option) }}
   {{- else if eq $option "tls-client-required" }}
     {{- fail "options.tls-client-required would reject the probes, which have no certificate." }}
   {{- else if eq $option "priority" }}
@@ -128,7 +128,7 @@ Rejects a generated Secret that would replace the one that the nodes and clients
   {{- range until $after }}
     {{- $pod := printf "%s-%d" $name . }}
     {{- if has $pod $removed }}
-      {{- fail (printf "removedMembers has %s, which is one of the %d replicas. Take it out." $pod $after) }}
+      {{- fail (printf "removedMembers has %s, which is one of the %d replicas. Delete it from that list." $pod $after) }}
     {{- else if and (ge . $before) (has (printf "data-%s" $pod) $state.claims) }}
       {{- fail (printf "%s was removed, and can't start on its old data. Delete that first:\n  %s delete pvc data-%s"
           $pod $kubectl $pod) }}

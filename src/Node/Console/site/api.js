@@ -147,8 +147,8 @@ export function newRowKey() {
 export function pathOf(collection, name) {
   if (name === '.' || name === '..') {
     throw refusal(
-      'Not from a browser',
-      'a browser takes the names . and .. for folders and can’t send them; raftctl can',
+      'Not possible in a browser',
+      'a browser treats the names . and .. as relative paths and can’t send them; use raftctl',
     );
   }
   return `${collection}/${encodeURIComponent(name)}`;
@@ -164,5 +164,5 @@ function lost(failure, signal) {
   if (signal?.aborted) {
     return failure;
   }
-  return new NoAnswer(failure.name === 'TimeoutError' ? 'no response came in time' : `no response: ${failure.message}`);
+  return new NoAnswer(failure.name === 'TimeoutError' ? 'the request timed out' : `no response: ${failure.message}`);
 }

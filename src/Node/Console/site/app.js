@@ -129,8 +129,8 @@ function head(now) {
         ? `no response: ${failure}`
         : 'asking the node'
       : isOld
-        ? `${survey.node} is silent; as of ${timeOfDay(at)}, ${age(Date.now() - at.getTime())} ago`
-        : `${survey.node}, ${self?.view?.role ?? 'no member'}${now.leader || !self?.view ? '' : ', no leader'}`,
+        ? `${survey.node} does not respond; as of ${timeOfDay(at)}, ${age(Date.now() - at.getTime())} ago`
+        : `${survey.node}, ${self?.view?.role ?? 'not a member'}${now.leader || !self?.view ? '' : ', no leader'}`,
   );
 }
 

@@ -7,7 +7,7 @@ import { shown } from './token.js';
 import { head } from './parts.js';
 import { follow } from './watch.js';
 
-const COLUMNS = ['Node', 'Location', 'Newest', 'Made', 'Reaches revision', 'Size', 'Next', 'Archive', 'Failure'];
+const COLUMNS = ['Node', 'Location', 'Newest', 'Created', 'Up to revision', 'Size', 'Next', 'Archive', 'Failure'];
 
 export const title = 'Backups';
 
@@ -16,8 +16,8 @@ const progress = ({ bytes: written, expectedBytes }) =>
 
 function archiveLag({ archivedRevision, archiveLagSeconds, leaderlessTables }) {
   if (archiveLagSeconds === undefined) return 'off';
-  if (archivedRevision === undefined) return 'waits for its first backup';
-  const leftOut = leaderlessTables ? '; tables without a leader are as old as the newest backup' : '';
+  if (archivedRevision === undefined) return 'waiting for its first backup';
+  const leftOut = leaderlessTables ? '; leaderless tables are saved only up to the newest backup' : '';
   return `revision ${number(archivedRevision)}, ${duration(archiveLagSeconds * 1000)} behind${leftOut}`;
 }
 
@@ -29,12 +29,12 @@ export function mount(root) {
   const history = h('p', { class: 'hint' });
   const take = h('button', { type: 'submit', class: 'primary' }, 'Download');
   root.append(
-    head(title, 'Download a backup, and see those that the nodes make by themselves.'),
+    head(title, 'Download a backup, and see the nodes’ scheduled backups.'),
     said,
     h(
       'section',
       { class: 'panel' },
-      h('h2', {}, 'Take one now'),
+      h('h2', {}, 'Take a backup now'),
       h(
         'p',
         {},
@@ -50,7 +50,7 @@ export function mount(root) {
             download();
           },
         },
-        field('Only what happened since revision', since, 'empty for a full one'),
+        field('Only changes since revision', since, 'leave empty for a full backup'),
         h('label', { class: 'inline' }, local, ' Local backup: needs no leader, but may lack the newest writes'),
         h('div', { class: 'buttons' }, take),
       ),
@@ -67,7 +67,7 @@ export function mount(root) {
     h(
       'section',
       { class: 'panel' },
-      h('h2', {}, 'Made by the nodes themselves'),
+      h('h2', {}, 'Scheduled backups'),
       h(
         'div',
         { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': 'Backups of the nodes' },
@@ -86,7 +86,11 @@ export function mount(root) {
           body,
         ),
       ),
-      h('p', { class: 'hint' }, 'A node makes them with --backup-folder or --backup-url. --archive-every saves what is new.'),
+      h(
+        'p',
+        { class: 'hint' },
+        'Enable them with --backup-folder or --backup-url. --archive-every adds continuous backups.',
+      ),
     ),
   );
   return follow(draw);
@@ -108,7 +112,7 @@ export function mount(root) {
         const told = !view
           ? ['does not respond']
           : !made
-            ? ['makes none']
+            ? ['not configured']
             : [
                 made.folder,
                 made.file ? `${made.kind}: ${made.file}` : 'none yet',
@@ -125,7 +129,7 @@ export function mount(root) {
     setText(
       history,
       self?.view
-        ? `${self.id} stands at revision ${number(self.view.revision)} and can make increments since ` +
+        ? `${self.id} is at revision ${number(self.view.revision)} and can make incremental backups since ` +
             `revision ${number(self.view.oldestRevision)} or later.`
         : '',
     );
@@ -148,7 +152,7 @@ export function mount(root) {
       said.replaceChildren(
         notice(
           '',
-          'A browser’s download can’t show your token. At a prompt: ',
+          'A browser download can’t send your token. Run this command instead: ',
           command(`raftctl backup save backup.raftbackup${more}`),
         ),
       );
@@ -161,7 +165,7 @@ export function mount(root) {
       const name = /filename="([^"]+)"/.exec(answer.headers.get('Content-Disposition') ?? '')?.[1] ?? '';
       trial.abort();
       h('a', { href: path, download: name }).click();
-      said.replaceChildren(notice('good', h('strong', {}, name), ' is on its way to the browser’s downloads.'));
+      said.replaceChildren(notice('good', h('strong', {}, name), ' is being downloaded by the browser.'));
     } catch (failure) {
       const { problem } = failure;
       said.replaceChildren(
@@ -170,7 +174,7 @@ export function mount(root) {
           h('p', {}, h('strong', {}, problem?.title ?? 'No response'), `: ${failure.message}`),
           failure instanceof Refusal &&
             problem.oldestRevision !== undefined &&
-            h('p', {}, `The oldest revision that an increment can build on is ${number(problem.oldestRevision)}.`),
+            h('p', {}, `The oldest base revision for an incremental backup is ${number(problem.oldestRevision)}.`),
         ),
       );
     } finally {

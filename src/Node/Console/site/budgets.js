@@ -22,7 +22,7 @@ export function mount(root) {
     pool => pool.name,
   );
   root.append(
-    head(title, 'What clients take of the node that serves this page. The pools borrow from memory and files.'),
+    head(title, 'Resources that clients use on this node. The pools share its memory and file descriptors.'),
     ...page.said,
     list,
   );

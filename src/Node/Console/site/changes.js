@@ -126,7 +126,7 @@ export function mount(root, { query }) {
         await stream(signal, () => {
           wait = 500;
         });
-        tell('The node ended it; following again');
+        tell('The node closed the feed; reconnecting');
       } catch (failure) {
         if (signal.aborted) {
           return;
@@ -139,7 +139,7 @@ export function mount(root, { query }) {
           refuse(failure);
           return;
         }
-        tell(failure instanceof NoAnswer ? 'Cut off; trying again' : `${failure.message}; trying again`);
+        tell(failure instanceof NoAnswer ? 'Disconnected; trying again' : `${failure.message}; trying again`);
       }
       await new Promise(done => {
         setTimeout(done, wait);
@@ -224,7 +224,7 @@ export function mount(root, { query }) {
       cursor = String(Math.max(Number(cursor), event.revision + 1));
     } else if (event.event === 'closed') {
       cursor = String(event.next);
-      tell(`The node ended it: ${event.detail}`);
+      tell(`The node closed the feed: ${event.detail}`);
     } else if (event.event === 'error') {
       throw new Refusal(event.status, event, new Headers());
     } else {
@@ -242,8 +242,8 @@ export function mount(root, { query }) {
     setText(
       count,
       events.length === 0
-        ? 'Nothing happened yet.'
-        : `${many(events.length, 'transaction')} shown, of ${number(seen)} that came. The newest is first.`,
+        ? 'No changes yet.'
+        : `${many(events.length, 'transaction')} shown, of ${number(seen)} received. The newest is first.`,
     );
     keyed(list, events, event => event.id, makeEvent);
   }

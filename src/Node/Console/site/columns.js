@@ -106,7 +106,7 @@ function defaultOf(name, type, text) {
     return node.text;
   }
   if (type !== 'string' && type !== 'any') {
-    throw refusal('A default does not fit', `${text} is no ${type}, which the column ${name} takes`);
+    throw refusal('Invalid default', `the default of the column ${name} must be of type ${type}, but is ${text}`);
   }
   return JSON.stringify(text);
 }

@@ -30,7 +30,7 @@ export function mount(root, { parts: [wanted], query }) {
   const drafts = new Map();
   let table = null;
   root.append(
-    head(title, 'Rows whose writers did not know of each other. What differs between the versions is marked.'),
+    head(title, 'Rows with concurrent writes. The differences between their versions are highlighted.'),
     controls,
     ...page.said,
     list,
@@ -68,7 +68,7 @@ export function mount(root, { parts: [wanted], query }) {
           h(
             'div',
             { class: 'empty' },
-            'Only shared tables, and tables without a leader, can have conflicts. There is none.',
+            'Only shared tables and leaderless tables can have conflicts. There is no such table.',
           ),
         );
       }
@@ -132,7 +132,7 @@ export function mount(root, { parts: [wanted], query }) {
       const merging = mergeForm(row.versions, table.columns, drafts.get(row.key), {
         keep: text => drafts.set(row.key, text),
         cancel: fold,
-        save: text => resolve(row, text, `${row.key} is the merged row now.`),
+        save: text => resolve(row, text, `Saved the merged row ${row.key}.`),
       });
       below.replaceChildren(merging);
       return merging.querySelector('input, textarea');
@@ -150,7 +150,7 @@ export function mount(root, { parts: [wanted], query }) {
         `Take this version of ${row.key}?`,
         [
           sentence,
-          'The versions shown are replaced. One that comes meanwhile stays, as a new conflict.',
+          'The versions shown are replaced. A version that arrives in the meantime is kept as a new conflict.',
           ...(version.state === 'lost' && !version.deleted ? ['The row keeps the expiry that it has now.'] : []),
         ],
         'Take it',
@@ -171,7 +171,7 @@ export function mount(root, { parts: [wanted], query }) {
         return notice(
           'bad',
           h('strong', {}, 'Changed meanwhile. '),
-          `Somebody wrote ${visible(row.key)} again. Nothing of yours was saved; look at the versions once more.`,
+          `Somebody wrote ${visible(row.key)} again. Your changes were not saved; review the versions again.`,
         );
       }
       const headers = {

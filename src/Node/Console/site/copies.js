@@ -21,7 +21,7 @@ export function copyFields(oninput, asksTtl) {
       never = options?.ttl ? '?ttl=never' : '';
       if (options) {
         const choices = [
-          ['', `as the table says (${options.w ?? 'a majority'})`],
+          ['', `the table’s default (${options.w ?? 'a majority'})`],
           ['1', 'one'],
           ['majority', 'a majority'],
           ['all', 'all'],
@@ -31,17 +31,17 @@ export function copyFields(oninput, asksTtl) {
           h(
             'div',
             { class: 'controls' },
-            field('Disks to wait for', w, 'this table has no leader: of two writes at the same moment, both succeed'),
+            field('Disks to wait for', w, 'this table is leaderless, so two concurrent writes can both succeed'),
             field(
               'Expires after',
               ttl,
-              `left empty, a row keeps its expiry${options.ttl ? `, and a new one gets ${options.ttl}` : ''}; ` +
+              `if empty, a row keeps its expiry${options.ttl ? `, and a new one gets ${options.ttl}` : ''}; ` +
                 `“never” removes it`,
             ),
           ),
         );
       } else if (asksTtl) {
-        box.append(field('Expires after', ttl, 'left empty, the row stays'));
+        box.append(field('Expires after', ttl, 'if empty, the row never expires'));
       }
       box.hidden = !options && !asksTtl;
       return Boolean(options);
@@ -81,7 +81,7 @@ export function copiesPanel(table, isPlaced, signal) {
       { class: 'muted' },
       isPlaced
         ? 'Each member has the rows of its partitions. Hinted rows are rows that it has yet to hand to their owners.'
-        : 'This table has no leader. Nodes keep replicas of it, and equal replicas have the same hash.',
+        : 'This table is leaderless. Nodes keep replicas of it, and equal replicas have the same hash.',
     ),
     h(
       'div',
@@ -141,7 +141,7 @@ function tableOf(copies, isPlaced) {
             h(
               'td',
               { 'data-name': 'State' },
-              !copy.answers ? 'does not respond' : copy.complete ? 'complete' : 'is being filled',
+              !copy.answers ? 'does not respond' : copy.complete ? 'complete' : 'incomplete, copying rows',
             ),
             isPlaced ? [] : h('td', { 'data-name': 'Hash' }, copy.hash && h('code', {}, copy.hash)),
             counts.map(([name, member]) =>

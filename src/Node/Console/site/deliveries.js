@@ -16,7 +16,7 @@ export function siteFindings(add, { items, unlinked, unshared = [], backlogLimit
       'warning',
       `unshared-${table}`,
       `A definition without sites has ended the sharing of ${table}, so its writes no longer reach other sites.`,
-      'Share it again, or confirm the end.',
+      'Share the table again, or unshare it to confirm the change.',
       raftctl('table unshare', table),
     );
   }
@@ -33,25 +33,25 @@ export function siteFindings(add, { items, unlinked, unshared = [], backlogLimit
     const { name } = site;
     const warn = (id, what, todo, run = 'raftctl site list') => add('warning', `site-${id}-${name}`, what, todo, run);
     if (site.waits && site.reason !== 'starting') {
-      warn('waits', `The link to ${name} waits: ${site.waits}`, 'Both sites continue independently.');
+      warn('waits', `Replication from ${name} is suspended: ${site.waits}`, 'Both sites continue independently.');
     } else if (!site.waits && site.lagMs > SITE_LAG_MS) {
-      warn('lag', `Writes of ${name} arrive ${age(site.lagMs)} late.`, 'See whether the link catches up.');
+      warn('lag', `Writes from ${name} arrive ${age(site.lagMs)} late.`, 'See whether the link catches up.');
     }
     if (site.comparison?.differing > 0) {
       const what = `${name} and this site differ in ${many(site.comparison.differing, 'row')}.`;
       warn('differs', what, 'Compare them again.', raftctl('site compare', name));
     }
     if (site.refused?.length > 0) {
-      warn('rejects', `${name} does not share ${site.refused.join(', ')} with this site.`, `Ask ${name} why.`);
+      warn('rejects', `${name} does not share ${site.refused.join(', ')} with this site.`, `Check at ${name}.`);
     }
     if (site.backlogMs > backlogLimitMs / 2) {
-      const what = `${name} has not confirmed the last ${age(site.backlogMs)}.`;
+      const what = `${name} has not confirmed this site’s writes of the last ${age(site.backlogMs)}.`;
       warn('backlog', what, `After ${age(backlogLimitMs)} it has to compare all shared tables.`);
     }
     if (Math.abs(site.clockOffsetMs) > SITE_CLOCK_MS) {
       const way = site.clockOffsetMs > 0 ? 'ahead' : 'behind';
       const what = `The clock of ${name} is ${duration(Math.abs(site.clockOffsetMs))} ${way}.`;
-      warn('clock', what, 'Set the clocks: they decide conflicts.');
+      warn('clock', what, 'Synchronize the clocks, because timestamps decide conflicts.');
     }
   }
 }
@@ -69,18 +69,18 @@ export function subscriptionFindings(add, { items }) {
       );
     if (state === 'lost') {
       const todo = 'Replay it with --from 0 for all rows, or with --from now.';
-      found('critical', 'state', `has lost history and delivers nothing: ${reason}`, todo, 'replay');
+      found('critical', 'state', `has lost the history that it needs, and delivers nothing: ${reason}`, todo, 'replay');
     } else if (state === 'paused') {
       found('warning', 'state', `is paused: ${reason}`, 'It retains history until it is resumed.', 'resume');
     } else if (failingSeconds > FAILING_S) {
-      const what = `has had no success for ${age(failingSeconds * 1000)}: ${lastFailure}`;
-      found('warning', 'state', what, 'Mend the receiver or the workers, and then retry at once.', 'resume');
+      const what = `has had no successful delivery for ${age(failingSeconds * 1000)}: ${lastFailure}`;
+      found('warning', 'state', what, 'Fix the receiver or the workers, then resume it to retry at once.', 'resume');
     } else if (lag.seconds > SUBSCRIPTION_LAG_S) {
       found('warning', 'state', `is ${age(lag.seconds * 1000)} behind.`, 'See what slows it.', 'show');
     }
     if (held && held.seconds > held.limitSeconds * SHARE_OF_HOLD) {
-      const what = `loses history in ${age((held.limitSeconds - held.seconds) * 1000)}.`;
-      found('critical', 'hold', what, 'Let it catch up, or raise its hold.', 'show');
+      const what = `will lose undelivered events in ${age((held.limitSeconds - held.seconds) * 1000)}.`;
+      found('critical', 'hold', what, 'Let it catch up, or raise “hold” in its definition.', 'show');
     }
     if (dead > 0) {
       found('warning', 'dead', `has ${many(dead, 'dead letter')}.`, 'Deliver them again, or discard them.', 'dead');

@@ -47,7 +47,7 @@ export function confirm(title, sentences, yes, { run = null, danger = false, typ
       h('h2', { id: 'dialog-title' }, visible(title)),
       sentences.filter(Boolean).map(sentence => h('p', {}, visible(sentence))),
       typed !== null && field(`Type ${visible(typed)} to confirm`, proof),
-      run && h('p', { class: 'same' }, 'The same at a prompt: ', command(run)),
+      run && h('p', { class: 'same' }, 'Equivalent command: ', command(run)),
       h('div', { class: 'buttons' }, no, go),
     );
     const leave = () => close(false);

@@ -33,10 +33,10 @@ export function coloured(text, show = token => token) {
 /** What a table with these columns will refuse in a row; null for nothing. The node has the last word. */
 export const fitting = columns => row => {
   if (row.type !== 'object') {
-    return 'a row is an object: { … }';
+    return 'a row must be an object: { … }';
   }
   if (row.twice !== undefined) {
-    return `“${row.twice}” stands twice`;
+    return `“${row.twice}” appears twice`;
   }
   const unknown = columns && [...row.members.keys()].find(name => !columns.some(column => column.name === name));
   if (typeof unknown === 'string') {
@@ -117,7 +117,7 @@ export function editor(id, label, oninput) {
     },
     isSound() {
       if (self.isJson && area.value === '') {
-        setText(verdict, 'It is empty, and that is not JSON.');
+        setText(verdict, 'An empty text is not valid JSON.');
         fault = { at: 0 };
       }
       if (fault !== null) {

@@ -40,7 +40,7 @@ export function foundLine(page, asked, definition, signal) {
     try {
       const progress = rows => setText(save, `Exporting: ${many(rows, 'row')}`);
       const { rows, stale } = await download(asked, definition.columns, page.signal, progress);
-      return `Exported ${many(rows, 'row')}${stale ? ' from this node’s replica, which may be old' : ''}.`;
+      return `Exported ${many(rows, 'row')}${stale ? ' from this node’s replica, which may be stale' : ''}.`;
     } finally {
       set(save, 'aria-disabled', null);
       setText(save, 'Export CSV');

@@ -23,7 +23,7 @@ export function findings(state) {
   if (state.failure && !state.survey) {
     add('critical', 'away', 'This page’s node does not respond.', 'Check whether its process runs; every other node has this console too.', 'raftctl status');
   } else if (state.failure) {
-    add('critical', 'away', `${state.survey.node}, which this page queries, does not respond any more. What is shown is old.`,
+    add('critical', 'away', `${state.survey.node}, which this page queries, does not respond any more. The data shown is stale.`,
       'Check whether its process runs; every other node has this console too.', 'raftctl status');
   }
   const { nodes, leader } = state;
@@ -60,16 +60,16 @@ function majority(add, nodes, leader, asked) {
   const { voters, up, needed, spare } = quorum(nodes);
   if (spare < 0) {
     add('critical', 'quorum', `The quorum is lost: ${up} of ${voters} voters work, as ${asked} sees it, and ${needed} are needed. Nothing can be written, and no read is confirmed as fresh.`,
-      'Bring back the nodes that are away or stalled. Nothing is lost by waiting.', 'raftctl doctor');
+      'Bring back the nodes that are down or stalled. Nothing is lost by waiting.', 'raftctl doctor');
   } else if (spare === 0 && voters > 1) {
     add('warning', 'quorum', `The quorum is at risk: ${up} of ${voters} voters work, ${needed} are needed. One more failure stops all writes.`,
-      'Bring back the nodes that are away or stalled before any maintenance.', 'raftctl doctor');
+      'Bring back the nodes that are down or stalled before any maintenance.', 'raftctl doctor');
   }
   if (!leader) {
     const manual = nodes.some(node => node.view?.failover === 'manual');
     add('critical', 'leader', 'No leader: writes and fresh reads wait.', spare < 0
       ? 'A majority must be up and reach each other before anybody can lead.'
-      : manual ? 'With --failover manual an operator must choose the leader.' : 'An election takes about a second. If this stays, the nodes do not reach each other at their peer addresses.',
+      : manual ? 'With --failover manual an operator must choose the leader.' : 'An election takes about a second. If this persists, the nodes can’t reach each other at their peer addresses.',
     manual && spare >= 0 ? `raftctl failover --to ${nodes.find(node => node.view)?.id}` : 'raftctl status');
   }
 }
@@ -82,8 +82,8 @@ function histories(add, nodes, reports) {
     add('critical', 'history', `${leaders.join(' and ')} lead separate clusters. The older one is on ${older}.`,
       'Leave the older cluster running, and stop the node that has started the newer one.', 'raftctl doctor');
   } else if (older) {
-    add('critical', 'history', `An older history is on ${older}: a majority restarted with empty folders.`,
-      'To keep the older data, stop all nodes and recover from those folders. To keep the newer data, empty them.',
+    add('critical', 'history', `Data from an older incarnation of the cluster is on ${older}: a majority restarted with empty data directories.`,
+      'To keep the older data, stop all nodes and recover from the data directories that have it. To keep the newer data, empty them.',
       'raftctl doctor');
   } else {
     copies(add, nodes);
@@ -96,8 +96,8 @@ function copies(add, nodes) {
   for (const { id, view } of nodes.filter(node => node.view)) {
     const other = hashes.get(view.revision);
     if (other && other.hash !== view.stateHash && other.epoch === view.epoch) {
-      add('critical', 'hash', `Damage: ${other.id} and ${id} hold different rows at revision ${number(view.revision)}.`,
-        'Stop writing, keep all data folders, and rebuild the node that differs from the others with --rebuild.', 'raftctl doctor');
+      add('critical', 'hash', `Corruption: ${other.id} and ${id} hold different rows at revision ${number(view.revision)}.`,
+        'Stop writing, keep all data directories, and rebuild the node that differs from the others with --rebuild.', 'raftctl doctor');
     }
     hashes.set(view.revision, { id, hash: view.stateHash, epoch: view.epoch });
   }
@@ -105,7 +105,7 @@ function copies(add, nodes) {
 
 function away(add, node) {
   add('warning', `away-${node.id}`, `${node.id} does not respond: ${node.failure}`,
-    'Check whether its process runs and what its log says. Started again on its data, it catches up.', 'raftctl doctor');
+    'Check whether its process runs and what its log says. After a restart with its data directory, it catches up.', 'raftctl doctor');
 }
 
 function working(add, node, leader) {
@@ -120,55 +120,55 @@ function working(add, node, leader) {
       'See what else uses its disk, and whether its volume is throttled.', 'raftctl doctor');
   }
   if (view.rebuilding) {
-    add('warning', `rebuilding-${id}`, `Damage: ${id} lost what it had on its disk and is being rebuilt from the others: ${view.rebuilding}`,
-      'Wait until it is done; it gives no vote until then. Then look at the disk.', `raftctl log verify --data ${view.disk?.folder ? quoted(view.disk.folder) : 'FOLDER'}`);
+    add('warning', `rebuilding-${id}`, `Lost or corrupt data: ${id} is being rebuilt from the others: ${view.rebuilding}`,
+      'Wait for the rebuild, during which the node does not vote. Then check its disk.', `raftctl log verify --data ${view.disk?.folder ? quoted(view.disk.folder) : 'FOLDER'}`);
   }
   if (view.incompleteCopies > 0) {
-    add('warning', `filling-${id}`, `Incomplete replica: the others have yet to fill ${id}'s replica of ${view.incompleteCopies} of the tables without a leader.`,
+    add('warning', `filling-${id}`, `Incomplete replica: ${id} has yet to copy rows from other nodes for ${view.incompleteCopies} of the leaderless tables.`,
       'Wait until it is done, and replace no other disk before that.', 'raftctl table copies <table>');
   }
   if (view.disk?.low) {
     add('critical', `disk-${id}`,
-      `Full disk: ${id} has ${bytes(view.disk.free)} left for ${view.disk.folder}, less than its reserve and what rewriting needs.`,
-      node === leader ? 'Writes that grow are rejected. Drop history, delete rows, or give the disk more space.' : 'Drop history, delete rows, or give the disk more space, before it leads.',
+      `Full disk: ${id} has ${bytes(view.disk.free)} left for ${view.disk.folder}, less than its reserve plus the working space for compaction.`,
+      node === leader ? 'Writes that add data are rejected. Compact the history, delete rows, or give the disk more space.' : 'Compact the history, delete rows, or give the disk more space before the node becomes the leader.',
       'raftctl compact');
   } else if (view.disk && view.disk.free < 2 * (view.disk.reserve + view.disk.working)) {
-    add('warning', `disk-${id}`, `The disk of ${id} fills up: ${bytes(view.disk.free)} are left, and below ${bytes(view.disk.reserve + view.disk.working)} writes are rejected.`,
+    add('warning', `disk-${id}`, `The disk of ${id} is filling up: ${bytes(view.disk.free)} are left, and below ${bytes(view.disk.reserve + view.disk.working)} writes are rejected.`,
       'Check what uses the space.', 'raftctl status --disk');
   }
   if (link && !node.isLeader && link.lag > BEHIND) {
     add('warning', `lag-${id}`, `${id} is behind: it lacks ${entries(link.lag)}.`,
-      link.snapshot ? 'It is being sent a snapshot; wait.' : 'If it does not become less, its disk or the network is too slow for what is written.', 'raftctl status');
+      link.snapshot ? 'It is being sent a snapshot; wait.' : 'If the lag does not shrink, its disk or the network is too slow for the write rate.', 'raftctl status');
   }
   if (node.isSilent) {
-    add('warning', `silent-${id}`, `${id} responds here, but has been silent to the leader, ${leader.id}.`,
-      `See its peer address, ${link.peer}, and what is in between.`, 'raftctl doctor');
+    add('warning', `silent-${id}`, `${id} responds to this node, but not to the leader, ${leader.id}.`,
+      `Check its peer address, ${link.peer}, and the network between the two nodes.`, 'raftctl doctor');
   }
   if (view.leaderUnreachable) {
     add('critical', `unreachable-${id}`, `${id} is not ready: ${view.leaderUnreachable}`,
-      'Every node must be able to connect to every other one: see the firewall of the leader’s peer port.',
+      'Every node must be able to connect to every other one: check the firewall of the leader’s peer port.',
       'raftctl doctor');
   }
   const snapshot = view.members.find(member => member.id === id)?.snapshot;
   if (snapshot?.lacksRoom && snapshot.index > view.appliedIndex) {
     add('critical', `snapshot-${id}`,
       `${id} can’t catch up: its disk has no space for a snapshot of ${bytes(snapshot.totalBytes)}.`,
-      'Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder.',
+      'Give the disk more space. Or, while the other nodes are healthy, start the node with an empty data directory.',
       'raftctl status --disk');
   }
   if (leader && !node.isLeader && view.leader?.id !== leader.id) {
-    add('warning', `knows-${id}`, `${id} does not know ${leader.id} as the leader, but ${view.leader?.id ?? 'nobody'}.`,
-      'When that stays so, the leader can’t reach it: see its peer address.', 'raftctl doctor');
+    add('warning', `knows-${id}`, `${id} reports ${view.leader?.id ?? 'no node'} as the leader, but the leader is ${leader.id}.`,
+      'If this persists, the leader can’t reach the node: check its peer address.', 'raftctl doctor');
   }
   if (view.drained) {
-    add('warning', `drained-${id}`, `${id} is drained: it avoids leadership.`, 'Expected during maintenance; end it when that has ended.', `raftctl node undrain ${id}`);
+    add('warning', `drained-${id}`, `${id} is drained: it avoids leadership.`, 'This is expected during maintenance. Undrain the node afterwards.', `raftctl node undrain ${id}`);
   }
   if (view.backup?.error) {
-    add('warning', `backup-${id}`, `${id} could not make its backup: ${view.backup.error}`, 'It retries by itself; check the folder or the bucket.', 'raftctl status');
+    add('warning', `backup-${id}`, `${id} could not make its backup: ${view.backup.error}`, 'It retries by itself; check the backup directory or bucket.', 'raftctl status');
   }
   // The same threshold as in the alert and in raftctl doctor.
   if (view.backup?.archiveLagSeconds > 2 * view.backup?.archiveEverySeconds + 60) {
     add('warning', `archive-${id}`, `The archive of ${id} is ${duration(view.backup.archiveLagSeconds * 1000)} behind.`,
-      'It lacks the newer writes. Check that the node has a leader and reaches its folder or bucket.', 'raftctl status');
+      'It lacks the newer writes. Check that the node has a leader and can reach its backup directory or bucket.', 'raftctl status');
   }
 }

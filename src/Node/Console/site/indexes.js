@@ -105,7 +105,7 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
   }
 
   async function drop(index) {
-    const effects = ['Reads that name it fail, and the rows stay.', index.unique && 'Rows can then repeat its values.'];
+    const effects = ['Reads that use this index fail. Rows are kept.', index.unique && 'Duplicates become possible.'];
     const run = raftctl('index drop', table, index.name);
     if (await confirm(`Drop the index ${index.name}?`, effects, 'Drop the index', { run, danger: true })) {
       await change('DELETE', index.name, undefined, 'Dropped');

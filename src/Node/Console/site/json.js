@@ -101,7 +101,7 @@ export function tree(source) {
     throw new JsonFault(
       token === ''
         ? `the text ends where ${wanted} should follow`
-        : `${wanted} should stand here, not ${token.slice(0, 20)}`,
+        : `expected ${wanted}, but found ${token.slice(0, 20)}`,
       at,
     );
   };
@@ -109,7 +109,7 @@ export function tree(source) {
     try {
       return JSON.parse(token);
     } catch {
-      throw new JsonFault('this string is not closed, or has a tab or a wrong escape in it', at);
+      throw new JsonFault('this string is not closed, or has a tab or an invalid escape in it', at);
     }
   };
   function member(node, depth) {

@@ -40,14 +40,14 @@ export function mount(root, { parts: [only] }) {
     lease => lease.id,
   );
   const held = grid(
-    'What ends with it',
+    'Attached rows and locks',
     [
       {
         name: 'Name',
         class: 'wraps',
         cell: each => (each.lock === undefined ? linkTo(each.table, each) : named(each.lock)),
       },
-      { name: 'Is a', cell: each => (each.lock === undefined ? `row of ${each.table}` : 'lock') },
+      { name: 'Kind', cell: each => (each.lock === undefined ? `row of ${each.table}` : 'lock') },
     ],
     each => JSON.stringify(each),
   );
@@ -58,7 +58,7 @@ export function mount(root, { parts: [only] }) {
       head(`Lease ${visible(only)}`),
       ...page.said,
       list,
-      h('h2', {}, 'What ends with it'),
+      h('h2', {}, 'Attached rows and locks'),
       held,
       more,
     );
@@ -88,7 +88,7 @@ export function mount(root, { parts: [only] }) {
     return page.read(async signal => {
       if (only) {
         const lease = await exact('GET', pathOf(only), { signal }).catch(absent);
-        list.show(lease ? [lease] : [], 'This lease has ended, or never was.');
+        list.show(lease ? [lease] : [], 'This lease has ended, or never existed.');
         held.show([...(lease?.locks?.map(lock => ({ lock })) ?? []), ...(lease?.rows ?? [])], 'Nothing.');
         more.textContent = lease?.more ? 'It has more rows than are shown.' : '';
       } else {
@@ -134,7 +134,7 @@ export function mount(root, { parts: [only] }) {
     const what = lease ? `${rows} and ${many(lease.locks?.length ?? 0, 'lock')}` : 'its rows and locks';
     if (
       !page.signal.aborted &&
-      (await confirm(`Revoke lease ${id}?`, [`It ends now, and takes ${what} with it.`], 'Revoke it', {
+      (await confirm(`Revoke lease ${id}?`, [`This ends the lease and removes ${what}.`], 'Revoke it', {
         danger: true,
         run: raftctl('lease revoke', String(id)),
       }))

@@ -61,6 +61,6 @@ export function usagePanel() {
       h('p', {}, muted('Each node counts for itself. raftctl token usage shows all nodes.')),
       list,
     ),
-    show: callers => list.show(callers, 'No request has shown a token.'),
+    show: callers => list.show(callers, 'No request has used a token.'),
   };
 }

@@ -16,11 +16,11 @@ export function actsOf(node, leader, member) {
       name: 'failover',
       label: 'Make it lead',
       title: `Make ${id} the leader?`,
-      yes: 'Let it stand',
+      yes: 'Start the election',
       run: `raftctl failover --to ${id}`,
       says: [
         `${id} stands for election. It wins only with the votes of a majority, ` +
-          `and only if it lacks nothing that a majority has.`,
+          `and only if its log is at least as up to date as theirs.`,
       ],
       does: () => post('POST', '/v1/cluster/failover', { to: id }),
       done: `${id} leads.`,
@@ -46,7 +46,7 @@ export function actsOf(node, leader, member) {
       run: `raftctl node drain ${id}`,
       says: [
         node.isLeader
-          ? `${id} leads: it hands over first, and writes wait for milliseconds.`
+          ? `${id} is the leader: it transfers leadership first, and writes wait for milliseconds.`
           : `${id} does not lead, and will not until draining is ended.`,
         'It keeps its replica and counts for the quorum. Its readiness check fails, ' +
           'so that load balancers send it no requests.',
@@ -63,12 +63,12 @@ export function handOver(leader, node) {
   return {
     name: 'lead',
     label: 'Hand over to it',
-    title: node ? `Hand over to ${node.id}?` : 'Hand over to the best follower?',
+    title: node ? `Hand over leadership to ${node.id}?` : 'Hand over leadership to the best follower?',
     yes: 'Hand over',
     run: `raftctl leader transfer${node ? ` ${node.id}` : ''}`,
     says: [
       `${leader.id} stops taking writes, waits until ${node?.id ?? 'the best follower'} has ` +
-        `everything, and lets it be elected.`,
+        `caught up, and lets it be elected.`,
       'Writes wait for some milliseconds meanwhile; none is lost. If it fails, the old leader stays.',
     ],
     does: () => post('POST', '/v1/cluster/leader?wait=10s', node ? { to: node.id } : {}),
@@ -96,7 +96,7 @@ function roleActs(node, member) {
     return [
       {
         name: 'promote',
-        label: 'Give it a vote',
+        label: 'Promote to voter',
         title: `Give ${id} a vote?`,
         yes: 'Promote it',
         run: `raftctl member promote ${id}`,
@@ -104,21 +104,21 @@ function roleActs(node, member) {
           `${id} becomes a voter; from then on it counts for the quorum.`,
           member?.promote === 'never'
             ? 'It was meant to stay a learner.'
-            : 'It is rejected while it lacks too much.',
+            : 'The promotion is rejected while the learner is too far behind.',
         ],
         does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'voter' }),
-        done: `${id} has a vote.`,
+        done: `${id} is now a voter.`,
       },
     ];
   }
   return [
     {
       name: 'demote',
-      label: 'Take its vote',
-      title: `Take the vote of ${id}?`,
+      label: 'Demote to learner',
+      title: `Demote ${id} to a learner?`,
       yes: 'Demote it',
       run: `raftctl member demote ${id}`,
-      says: [`${id} keeps its replica and no longer counts: ${afterwards(node)}`],
+      says: [`${id} keeps its replica and no longer counts for the quorum: ${afterwards(node)}`],
       danger: true,
       does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'learner' }),
       done: `${id} is a learner.`,
@@ -131,15 +131,15 @@ function removal(node) {
   return {
     name: 'remove',
     label: 'Remove',
-    title: `Remove ${id} for good?`,
+    title: `Remove ${id} permanently?`,
     yes: 'Remove the member',
     run: `raftctl member remove ${id}`,
     danger: true,
     says: [
-      `${id} is no member any more, and its node stops itself. ` +
-        `Its data folder stays where it is and can’t be used in this cluster again.`,
-      ...(node.isLeader ? [`${id} leads: it hands over first.`] : []),
-      ...(node.role === 'voter' ? [`It no longer counts: ${afterwards(node)}`] : []),
+      `${id} stops being a member, and its process exits. ` +
+        `Its data directory is kept, but can’t be used in this cluster again.`,
+      ...(node.isLeader ? [`${id} is the leader: it transfers leadership first.`] : []),
+      ...(node.role === 'voter' ? [`It no longer counts for the quorum: ${afterwards(node)}`] : []),
     ],
     does: () => post('DELETE', `/v1/members/${encodeURIComponent(id)}`),
     done: `${id} is removed.`,
@@ -149,7 +149,7 @@ function removal(node) {
 /** What is left of the quorum when a voter is not one any more. */
 function afterwards(node) {
   const rest = quorum(state.nodes.map(each => (each.id === node.id ? { ...each, role: 'learner' } : each)));
-  const none = rest.spare === 0 ? 'no more can fail.' : 'nothing could be written; it will be rejected.';
+  const none = rest.spare === 0 ? 'no more can fail.' : 'the quorum would be lost. The change will be rejected.';
   const spare = rest.spare > 0 ? `${rest.spare} more can fail.` : none;
   return `then ${rest.up} of ${rest.voters} voters work and ${rest.needed} are needed, so ${spare}`;
 }

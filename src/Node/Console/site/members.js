@@ -212,7 +212,7 @@ export function mount(root) {
         `${member.id} becomes a learner at ${member.url} and ${member.peer}, ` +
           `in an entry of the log that all members agree on.`,
         promote.value === 'auto'
-          ? 'It gets a vote when it has been close behind for a second. From then on it counts for the quorum.'
+          ? 'It becomes a voter, and counts for the quorum, once it has kept up with the leader for a second.'
           : 'It does not count for the quorum until it is given a vote.',
       ],
       run:
@@ -247,7 +247,7 @@ function refusalOf(failure) {
     return notice(
       'warn',
       h('strong', {}, `${failure.problem?.title ?? 'The outcome is unknown'}: `),
-      `${failure.message}. The list shows what is so.`,
+      `${failure.message}. The list shows the current members.`,
     );
   }
   const { title: name, code, outcome } = failure.problem ?? {};

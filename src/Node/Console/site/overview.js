@@ -19,7 +19,7 @@ const COLUMNS = [
   'Applied entry',
   'Behind the leader',
   'Disk free',
-  'Log sync, 99 %',
+  'Log fsync, p99',
   'Up for',
   'Version',
 ];
@@ -46,15 +46,15 @@ export function mount(root) {
     hint: 'of the slowest node, over its last 1,024 requests',
     format: duration,
     series: [
-      { name: 'writes, 99 %', of: sample => sample.writesP99 },
+      { name: 'writes, p99', of: sample => sample.writesP99 },
       { name: 'writes, median', of: sample => sample.writesP50 },
-      { name: 'reads, 99 %', of: sample => sample.readsP99 },
-      { name: 'log sync, 99 %', of: sample => sample.syncsP99 },
+      { name: 'reads, p99', of: sample => sample.readsP99 },
+      { name: 'log fsync, p99', of: sample => sample.syncsP99 },
     ],
   });
   const lag = new Chart({
     title: 'Behind the leader',
-    hint: 'log entries, the node that lacks most',
+    hint: 'in log entries, for the node that is furthest behind',
     format: value => (value === null ? '–' : entries(Math.round(value))),
     series: [
       {
@@ -130,7 +130,7 @@ export function mount(root) {
 
 function sentenceOf({ nodes, leader, self, failure }) {
   if (nodes.length === 0) {
-    return failure ? `Nothing is known: ${failure}.` : 'Asking the node.';
+    return failure ? `The cluster’s state is unknown: ${failure}.` : 'Asking the node.';
   }
   const { voters, up, spare } = quorum(nodes);
   const who = leader ? `${leader.id} leads in term ${number(leader.view.term)}.` : 'There is no leader.';
@@ -141,12 +141,9 @@ function sentenceOf({ nodes, leader, self, failure }) {
         ? voters > 1
           ? ' No more can fail.'
           : ''
-        : ' That is no majority.';
-  const silent = self?.view ? '' : ' This page’s node says nothing of itself.';
-  return (
-    `${who} ${up} of ${voters} ` +
-    `${voters === 1 ? 'voter works' : 'voters work'}.${rest}${silent}`
-  );
+        : ' That is not a majority.';
+  const silent = self?.view ? '' : ' This page’s node does not report its own status.';
+  return `${who} ${up} of ${voters} ` + `${voters === 1 ? 'voter works' : 'voters work'}.${rest}${silent}`;
 }
 
 function tilesOf({ leader, self, samples }) {
@@ -179,7 +176,7 @@ function showRow(row, node) {
       (view?.diskProblem ? `, disk ${view.diskHealth}` : '') +
       (view?.drained ? ', drained' : '') +
       (view?.rebuilding ? ', being rebuilt' : '') +
-      (view?.incompleteCopies > 0 ? ', being filled' : ''),
+      (view?.incompleteCopies > 0 ? ', replica incomplete' : ''),
     number(view?.term),
     number(view?.appliedIndex),
     node.isLeader ? 'it leads' : link && view ? entries(link.lag) : '–',

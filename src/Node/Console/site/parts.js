@@ -183,11 +183,11 @@ export function pager(turn) {
 /** What is said over rows that nobody confirmed. */
 export const staleNotice = (answer, why) => {
   const behind = answer.headers.get('Raft-Staleness');
-  const since = behind ? `, and it was last known to be so ${duration(Number(behind))} ago` : '';
+  const since = behind ? `, and it was last known to be current ${duration(Number(behind))} ago` : '';
   const [node, revision] = ['Raft-Node', 'Raft-Revision'].map(name => answer.headers.get(name));
   return notice(
     'warn',
-    h('strong', {}, 'Maybe old. '),
+    h('strong', {}, 'Possibly stale. '),
     `This is ${node}’s local replica at revision ${number(revision)}; ` +
       `no leader confirmed that it is the newest${since}: ${why}.`,
   );
@@ -207,13 +207,13 @@ export const refusalNotice = failure =>
     ? notice(
         'warn',
         h('strong', {}, 'The outcome is unknown. '),
-        `${failure.message}. Look before you try again.`,
+        `${failure.message}. Check whether the change was applied before you retry.`,
       )
     : notice(
         'bad',
         h('p', {}, h('strong', {}, failure.problem?.title ?? 'Failed'), `: ${visible(failure.message)}`),
         failure.problem?.outcome === 'not-applied' && h('p', {}, 'Nothing was changed.'),
-        failure.problem?.outcome === 'applied' && h('p', {}, 'The change is made.'),
+        failure.problem?.outcome === 'applied' && h('p', {}, 'The change was applied.'),
       );
 
 /**

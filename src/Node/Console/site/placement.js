@@ -35,7 +35,7 @@ export function placementPanel(table, signal) {
 }
 
 function summaryOf({ n, partitions, settled, moving, waiting, paused }) {
-  const moves = settled ? 'Nothing is left to move.' : `${number(moving)} move, and ${number(waiting)} wait.`;
+  const moves = settled ? 'Nothing is left to move.' : `${number(moving)} moving, ${number(waiting)} waiting to move.`;
   return (
     `Each of ${number(partitions)} partitions has ${n === 1 ? 'one replica' : `${n} replicas`}. ${moves}` +
     `${paused ? ' Moves are paused.' : ''} A full line is a stored partition, an upper half is leaving, and a lower half is arriving.`
@@ -91,7 +91,7 @@ function stripOf({ node, partitions, incoming }, layout) {
     viewBox: `0 0 ${layout.length} 1`,
     preserveAspectRatio: 'none',
     role: 'img',
-    'aria-label': `${node} holds ${partitions} partitions, and gets ${incoming}`,
+    'aria-label': `${node} holds ${partitions} partitions, and is receiving ${incoming}`,
   };
   return svg(
     'svg',

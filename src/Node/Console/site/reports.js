@@ -20,7 +20,7 @@ const SETTINGS = [
 export function reportFindings(add, nodes, cluster) {
   clocks(add, nodes);
   const version = report => `${report.version}, protocol ${report.protocol}`;
-  differing(add, nodes, 'Versions', version, 'That is right during an upgrade. Otherwise upgrade the older nodes.');
+  differing(add, nodes, 'Versions', version, 'This is normal during an upgrade. Otherwise upgrade the older nodes.');
   const mayLead = nodes.filter(node => !node.replica);
   for (const [name, of] of SETTINGS) {
     differing(add, mayLead, `Values of ${name}`, of, 'Start all nodes with the same value.');
@@ -59,8 +59,8 @@ function clocks(add, nodes) {
     add(
       certain >= limit ? 'critical' : 'warning',
       'clocks',
-      `The clocks of ${slow.id} and ${fast.id} are ${duration(apart)} apart; ${duration(limit)} is too much.`,
-      'See that NTP or chrony runs on both.',
+      `The clocks of ${slow.id} and ${fast.id} are ${duration(apart)} apart; the limit is ${duration(limit)}.`,
+      'Check that NTP or chrony runs on both.',
       DOCTOR,
     );
   }
@@ -79,7 +79,7 @@ function syncs(add, { id, report }) {
     add(
       report.sync.p99Ms >= VERY_SLOW_SYNC_MS ? 'critical' : 'warning',
       `slow-sync-${id}`,
-      `Slow disk: one in a hundred syncs of the log of ${id} takes ${duration(report.sync.p99Ms)}.`,
+      `Slow disk: the p99 fsync latency of the Raft log on ${id} is ${duration(report.sync.p99Ms)}.`,
       'Every write waits for this. Give the log a faster disk, or one of its own.',
       DOCTOR,
     );
@@ -94,7 +94,7 @@ function roundTrips(add, { id, report }, { nodes, leader }) {
     add(
       'warning',
       `slow-peer-${id}-${peer.id}`,
-      `${peer.id} takes up to ${duration(peer.roundTrip.p99Ms)} to respond to ${id}, so live leaders may be given up.`,
+      `${peer.id} takes up to ${duration(peer.roundTrip.p99Ms)} to respond to ${id}, which risks needless elections.`,
       `Make --election-timeout at least ${duration(4 * peer.roundTrip.p99Ms)}, or the network faster.`,
       DOCTOR,
     );
@@ -108,7 +108,7 @@ function retention(add, { id, view, report: { history, keepRevisions } }) {
       'warning',
       `history-${id}`,
       `${id} keeps ${number(kept)} revisions, and --keep-revisions is ${number(keepRevisions)}.`,
-      'See whether the leader can write, and what holds the history.',
+      'Check that the leader can write, and whether a subscription or a site prevents compaction.',
       DOCTOR,
     );
   }
@@ -122,7 +122,7 @@ function certificate(add, { id, report }) {
     add(
       'warning',
       `tls-optional-${id}`,
-      `${id} also takes connections without TLS.`,
+      `${id} also accepts connections without TLS.`,
       'When its log names no more such clients, start it with https in --http, and without --tls-optional.',
       DOCTOR,
     );
@@ -143,7 +143,7 @@ function certificate(add, { id, report }) {
 function rotations(add, { id, report }) {
   if (report.certificate?.filesProblem) {
     const what = `${id} can’t use its TLS files: ${report.certificate.filesProblem}`;
-    add('warning', `tls-files-${id}`, what, 'Mend them before the node restarts.', DOCTOR);
+    add('warning', `tls-files-${id}`, what, 'Fix the files before the node restarts.', DOCTOR);
   }
   for (const kind of report.unfinishedRotations ?? []) {
     const what = `${id} still accepts the old ${kind === 'cert' ? 'CA' : kind}.`;
@@ -164,8 +164,8 @@ function replicas(add, { id, report: { copies } }) {
   for (const { table, unavailable, warnings, unsettled, paused } of copies?.placed ?? []) {
     const look = raftctl('table placement', table);
     if (unavailable > 0) {
-      const what = `${number(unavailable)} partitions of ${table} have no majority of their owners.`;
-      add('critical', `unavailable-${table}`, what, 'Start the members that are away.', look);
+      const what = `${number(unavailable)} partitions of ${table} have lost a majority of their replicas.`;
+      add('critical', `unavailable-${table}`, what, 'Start the members that are down.', look);
     }
     warnings.forEach((warning, at) =>
       add('warning', `placement-${at}-${table}`, `${table}: ${warning}.`, 'See its placement.', look),

@@ -44,7 +44,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   const sheet = form(
     'editor panel',
     () => submit(base),
-    isNew && field('Key', name, isJson ? 'left empty, the table makes one' : null),
+    isNew && field('Key', name, isJson ? 'if empty, a key is generated' : null),
     code.element,
     !isJson && field('Content type', type),
     h(
@@ -176,7 +176,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
         facts.replaceChildren();
         said.replaceChildren(
           failure.problem?.code === 'absent'
-            ? notice('warn', h('strong', {}, 'There is no such row'), ' any more, or there never was. Saving makes it.')
+            ? notice('warn', h('strong', {}, 'There is no such row'), '. It may have been deleted. Saving creates it.')
             : failureNotice(failure),
         );
       }
@@ -216,7 +216,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       said.append(
         notice(
           'warn',
-          `Not shown and not to be changed here: ${why}. Download it`,
+          `The value can’t be shown or edited here: ${why}. Download it`,
           ...(run ? [', or ', command(run)] : ['.']),
         ),
       );

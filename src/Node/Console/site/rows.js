@@ -233,7 +233,7 @@ export function mount(root, { parts: [stated], query }) {
             cell: row =>
               row.value64 === undefined
                 ? valueOf(row.node)
-                : muted(`${bytes(atob(row.value64).length)} that are no text`),
+                : muted(`${bytes(atob(row.value64).length)} of binary data`),
           },
         ]
       : names.map(name => ({
@@ -336,8 +336,8 @@ export function mount(root, { parts: [stated], query }) {
         [
           short(rows.map(keyText).join(', '), 300),
           definition.leaderless
-            ? 'They go one by one, up to the first that has changed since it was shown. This table keeps no history.'
-            : 'They go together, unless one has changed since it was shown.',
+            ? 'They are deleted one by one, stopping at any changed since it was shown. This table keeps no history.'
+            : 'They are deleted in one transaction, which fails if any has changed since it was shown.',
         ],
         'Delete them',
         { danger: true },
@@ -357,7 +357,7 @@ export function mount(root, { parts: [stated], query }) {
       const found = await get(`${range}&count=true`, { signal: page.signal });
       if (
         !(await confirm(
-          `Delete all that begins with ${asked.prefix}?`,
+          `Delete all rows whose keys begin with ${asked.prefix}?`,
           [
             `That is ${many(found.count, 'row')} of ${table} now, in all folders below, ` +
               `and whatever is written there until you confirm.`,

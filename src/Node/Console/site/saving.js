@@ -33,7 +33,7 @@ async function mayDropLease(table, signal) {
   }
   const risk =
     'A site below state version 6 does not report which rows are on its clients’ leases. Saving such a row here ' +
-    'takes it off the lease, and the row stays for good. To keep the lease, save the row in the console of that site.';
+    'takes it off the lease, and the row never expires. To keep the lease, save the row in the console of that site.';
   if (agreed.has(table) || (await confirm(`Save a shared row of ${table}?`, [risk], 'Save it'))) {
     agreed.add(table);
   }
@@ -131,7 +131,8 @@ export function rowWriter(view) {
         const now = await fetchRow(path(), signal);
         tell(now?.tag === seen?.tag ? refusalNotice(failure) : overtaken(mine, seen, now));
       } else if (unleased && failure.status === 400 && failure.problem.field === 'lease') {
-        const lost = 'The row’s home is another site, which does not know its lease. The row keeps the time that is ' +
+        const lost =
+          'The row’s home is another site, which does not know its lease. The row keeps the time that is ' +
           'left, but keep-alives no longer extend it.';
         await ((await confirm('Take the row off its lease?', [lost], 'Save it', { danger: true }))
           ? change(method, unleased, headers, mine, seen)
@@ -153,7 +154,7 @@ export function rowWriter(view) {
         'p',
         {},
         h('strong', {}, 'The outcome is unknown. '),
-        `${failure.message}. It may be done now, later or never.`,
+        `${failure.message}. The write may have been applied, may be applied later, or may never be.`,
       ),
       h(
         'p',
@@ -189,7 +190,7 @@ export function rowWriter(view) {
           'p',
           {},
           h('strong', {}, hasExpired ? 'Expired or deleted meanwhile. ' : 'Deleted meanwhile. '),
-          'Nothing of yours was saved.',
+          'Your changes were not saved.',
         ),
         mine &&
           h(
@@ -211,7 +212,7 @@ export function rowWriter(view) {
         {},
         h('strong', {}, 'Changed meanwhile. '),
         which,
-        mine ? 'Nothing of yours was saved.' : 'Nothing was deleted.',
+        mine ? 'Your changes were not saved.' : 'Nothing was deleted.',
       ),
       h(
         'div',

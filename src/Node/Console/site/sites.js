@@ -16,7 +16,7 @@ export function mount(root) {
   const facts = h(
     'dl',
     { class: 'tiles' },
-    ['This site', 'Rows with several versions', 'Versions that lost'].map(term =>
+    ['This site', 'Rows with several versions', 'Versions that lost a conflict'].map(term =>
       h('div', {}, h('dt', {}, term), h('dd', {}, '–')),
     ),
   );
@@ -73,7 +73,7 @@ export function mount(root) {
       said.replaceChildren(
         ...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []),
         ...(failovers ?? []).map(failover => notice('warn', describe(failover))),
-        ...(unfit ? [notice('warn', `Clients of shared tables should go elsewhere: ${unfit}.`)] : []),
+        ...(unfit ? [notice('warn', `Clients of shared tables should use another site: ${unfit}.`)] : []),
         ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)),
         ...(warnings ?? []).map(text => notice('warn', `Warning: ${text}.`)),
       );
@@ -113,7 +113,7 @@ function describe({ site, to, phase, forced, waits }) {
 
 function stateOf(site) {
   if (site.waits !== null) {
-    return `waits: ${site.waits}`;
+    return `suspended: ${site.waits}`;
   }
   if (site.copying !== null) {
     return `copies ${site.copying}`;

@@ -36,21 +36,19 @@ export async function fetchRow(path, signal, headers = {}, onAbsent = null) {
 /** Bytes as a text that a text field gives back as it got it; `why` not, when they are none. */
 export function textOf(raw) {
   if (raw.length > EDITABLE) {
-    return { text: null, why: `it has ${bytes(raw.length)}` };
+    return { text: null, why: `it is too large (${bytes(raw.length)})` };
   }
   let text;
   try {
     text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(raw);
   } catch {
-    return { text: null, why: `these ${bytes(raw.length)} are no text` };
+    return { text: null, why: `these ${bytes(raw.length)} are not text` };
   }
   if (/[\u0000-\u0008\u000b\u000c\u000e-\u001f]/.test(text)) {
     return { text, why: 'it has control characters' };
   }
   const [all, pairs] = [(text.match(/[\r\n]/g) ?? []).length, (text.match(/\r\n/g) ?? []).length];
-  return text.includes('\r') && all !== 2 * pairs
-    ? { text, why: 'its lines end in different ways' }
-    : { text, why: null };
+  return text.includes('\r') && all !== 2 * pairs ? { text, why: 'it has mixed line endings' } : { text, why: null };
 }
 
 /** Bytes as they are read and compared. */

@@ -81,7 +81,7 @@ export function mount(root, { parts: [stated] }) {
         form(
           'controls even',
           replay,
-          field('From revision', from, '0 sends every row; now skips what waits'),
+          field('From revision', from, '0 sends every row; “now” skips all pending events'),
           h('div', { class: 'buttons' }, h('button', { type: 'submit' }, 'Replay …')),
         ),
       ),
@@ -108,7 +108,7 @@ export function mount(root, { parts: [stated] }) {
         found?.dead > 0
           ? await exact('GET', `${subscriptionPath(name)}/dead?limit=20${after}`, { signal })
           : { items: [] };
-      dead.show(letters.items, 'No event was given up.');
+      dead.show(letters.items, 'There are no dead letters.');
       pages.show(letters.next);
       set(deadActs, 'hidden', !(found?.dead > 0));
       if (found && base === null) {
@@ -131,7 +131,7 @@ export function mount(root, { parts: [stated] }) {
       if (name && now !== base) {
         return notice(
           'bad',
-          h('p', {}, h('strong', {}, 'Changed meanwhile. '), 'Nothing of yours was saved.'),
+          h('p', {}, h('strong', {}, 'Changed meanwhile. '), 'Your changes were not saved.'),
           h(
             'div',
             { class: 'buttons' },
@@ -178,7 +178,7 @@ export function mount(root, { parts: [stated] }) {
     if (
       await confirm(
         `Replay ${name} from ${where}?`,
-        ['Events before that are skipped. Those behind it are delivered, also a second time.'],
+        ['Events before that are skipped. Later events are delivered, even if they were delivered before.'],
         'Replay',
         { danger: true },
       )

@@ -17,7 +17,7 @@ export function mount(root) {
   root.append(
     head(
       title,
-      'Each one delivers changes to workers or to a webhook, and remembers how far it has come.',
+      'Each one delivers changes to workers or to a webhook, and tracks its progress.',
       h('a', { class: 'button primary', href: '#/subscription' }, 'New subscription'),
     ),
     ...page.said,
@@ -84,7 +84,7 @@ export function statusGrid(page, show) {
     if (
       await confirm(
         `Delete the subscription ${name}?`,
-        ['Its position and its dead letters go. What it has not delivered yet is never delivered.'],
+        ['Its position and its dead letters are deleted. Pending events are never delivered.'],
         'Delete it',
         { danger: true, run: raftctl('subscription delete', name) },
       )

@@ -13,12 +13,12 @@ import { button, crumbs, form, head, input, lifetime, select } from './parts.js'
 
 const KINDS = [
   ['leader', 'One leader', 'One order of writes, with transactions and history. Writes need a majority of the nodes.'],
-  ['shared', 'Shared among sites', 'Several clusters write the rows, also while they are cut off from each other.'],
-  ['leaderless', 'No leader', 'Any node accepts writes, also during elections. No transactions, history or feed.'],
+  ['shared', 'Shared among sites', 'Several clusters write the rows, even while they can’t reach each other.'],
+  ['leaderless', 'Leaderless', 'Any node accepts writes, also during elections. No transactions, history or feed.'],
 ];
 const RULES = [
-  ['newest', 'newest: the later write stays'],
-  ['record', 'record: all versions stay'],
+  ['newest', 'newest: the later write wins'],
+  ['record', 'record: all versions are kept'],
   ['prompt', 'prompt: a writer must choose'],
   ['merge', 'merge: column by column'],
   ['home', 'home: one site writes each row'],
@@ -126,14 +126,14 @@ export function mount(root, { parts: [stated] }) {
         () => kind() === 'shared' && sites.name === null,
       ],
       [field('Sites', among, 'the first one owns the definition'), () => kind() === 'shared'],
-      [field('Conflicts', rule, 'for writers that did not know of each other'), () => kind() !== 'leader'],
-      [field('Homes', homes, 'prefix=site, one a line'), () => kind() === 'shared' && rule.value === 'home'],
+      [field('Conflicts', rule, 'how concurrent writes to a row are resolved'), () => kind() !== 'leader'],
+      [field('Homes', homes, 'prefix=site, one per line'), () => kind() === 'shared' && rule.value === 'home'],
       ...[
         field('Replicas (n)', n),
         field('Disks for a write (w)', w),
         field('Replicas for a read (r)', r),
-        field('Rows expire after', ttl, 'as 30m or 7d'),
-        h('label', { class: 'inline' }, sloppy, 'Fewer replicas will do when others are down'),
+        field('Rows expire after', ttl, 'such as 30m or 7d'),
+        h('label', { class: 'inline' }, sloppy, 'Accept fewer replicas when others are down (sloppy quorum)'),
       ].map(part => [part, () => kind() === 'leaderless']),
     ];
     const options = h(
@@ -150,7 +150,7 @@ export function mount(root, { parts: [stated] }) {
         { class: 'controls' },
         name !== 'kv' && field('A row without a key gets', keys),
         field('Quota of rows', maxRows),
-        field('Quota of bytes', maxBytes, 'as 5000 or 64MiB'),
+        field('Quota of bytes', maxBytes, 'such as 5000 or 64MiB'),
       ),
     );
     const sheet = form(
@@ -164,7 +164,7 @@ export function mount(root, { parts: [stated] }) {
           h(
             'fieldset',
             { class: 'kinds' },
-            h('legend', {}, name ? 'Kind: a table can’t gain or lose its leader' : 'Kind'),
+            h('legend', {}, name ? 'Kind (can’t be changed to or from leaderless)' : 'Kind'),
             KINDS.map(([, text, about], at) =>
               h('label', {}, kinds[at], h('strong', {}, text), h('span', { class: 'hint' }, about)),
             ),
@@ -273,7 +273,7 @@ export function mount(root, { parts: [stated] }) {
         Number(n.value) > 0 &&
           Number(n.value) < was.leaderless?.n &&
           `Each row keeps ${many(Number(n.value), 'replica')} instead of ${was.leaderless.n}. ` +
-            'The others are deleted, so fewer lost disks then lose rows.',
+            'The others are deleted, so the table tolerates fewer disk failures.',
       ];
       if (warnings.some(Boolean) && !(await confirm(`Change ${name}?`, warnings, 'Change it', { danger: true }))) {
         return;
@@ -302,7 +302,7 @@ export function mount(root, { parts: [stated] }) {
                   'p',
                   {},
                   h('strong', {}, 'Changed meanwhile. '),
-                  'Somebody else changed this definition. Nothing of yours was saved.',
+                  'Somebody else changed this definition. Your changes were not saved.',
                 ),
                 h(
                   'div',
@@ -352,7 +352,7 @@ function limitOf(text, isSize) {
   const isAmbiguous = fraction !== '' && !(UNITS[unit] > 1n);
   if (digits === undefined || isAmbiguous || (isSize ? !Object.hasOwn(UNITS, unit) : unit !== '')) {
     throw refusal(
-      'A quota is not understood',
+      'Invalid quota',
       `${text} is not an integer${isSize ? ', with or without a unit such as KiB, MiB or GiB' : ''}`,
     );
   }
@@ -367,7 +367,7 @@ function homesOf(text) {
       .map(line => {
         const at = line.lastIndexOf('=');
         if (at < 0) {
-          throw refusal('A home is not understood', `write prefix=site, not ${line}`);
+          throw refusal('Invalid home', `write prefix=site, not ${line}`);
         }
         return [line.slice(0, at).trim(), JSON.stringify(line.slice(at + 1).trim())];
       }),

@@ -63,7 +63,7 @@ export function mount(root) {
   function show() {
     return page.read(async signal => {
       const { answer, stale } = await readFreshOrLocal('/v1/tables', signal);
-      list.show(plain(await whole(answer, 'text', signal)).items, 'Your token opens no table.');
+      list.show(plain(await whole(answer, 'text', signal)).items, 'Your token has no access to any table.');
       return stale && staleNotice(answer, stale);
     });
   }
@@ -73,7 +73,7 @@ export function mount(root) {
       await confirm(
         `Drop the table ${name}?`,
         [
-          `It goes with ${rows === undefined ? 'all its rows' : `its ${many(rows, 'row')}`}. ` +
+          `The table is deleted with ${rows === undefined ? 'all its rows' : `its ${many(rows, 'row')}`}. ` +
             `The console can’t bring it back.`,
           sites && `It is shared among ${sites.join(', ')}.`,
         ],
@@ -94,8 +94,8 @@ export function mount(root) {
 
 function kindOf({ leaderless, sites, conflicts }) {
   if (leaderless) {
-    const placed = leaderless.partitions ? `, placed: ${many(leaderless.n, 'replica')} of each row` : '';
-    return [badge('no leader', 'violet'), muted(` ${conflicts}${placed}`)];
+    const placed = leaderless.partitions ? `, sharded: ${many(leaderless.n, 'replica')} of each row` : '';
+    return [badge('leaderless', 'violet'), muted(` ${conflicts}${placed}`)];
   }
   return sites ? [badge('shared', 'good'), muted(` ${sites.join(', ')}`)] : badge('one leader', 'accent');
 }

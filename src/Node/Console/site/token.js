@@ -41,7 +41,7 @@ function ask(tried) {
     const dialog = h('dialog', { 'aria-labelledby': 'token-title', oncancel: event => { event.preventDefault(); close(null); } },
       h('h2', { id: 'token-title' }, tried ? 'The node does not accept this token' : 'The node requires a token'),
       h('form', { onsubmit: event => { event.preventDefault(); close(input.value.trim()); } },
-        field('Token', input, 'raftctl token create makes one; to see how the cluster is, the role monitor will do'),
+        field('Token', input, 'create one with raftctl token create; the role monitor can see the cluster’s status'),
         h('div', { class: 'buttons' },
           h('button', { type: 'button', onclick: () => close(null) }, 'Cancel'),
           h('button', { type: 'submit', class: 'primary' }, 'Use it'))));

@@ -99,8 +99,8 @@ export function mount(root) {
         make,
         field('Name', name),
         field('Role', role, rights),
-        field('Limited to', on, 'one a line, as orders or kv/web/'),
-        field('Expires after', ttl, 'as 8h or 30d'),
+        field('Limited to', on, 'one per line, such as orders or kv/web/'),
+        field('Expires after', ttl, 'such as 8h or 30d'),
         h('div', { class: 'buttons' }, h('button', { type: 'submit', class: 'primary' }, 'Make it')),
       ),
     ),
@@ -146,7 +146,7 @@ export function mount(root) {
         (await exact('GET', path).catch(absent)) &&
         !(await confirm(
           `Replace the token ${called}?`,
-          ['There is one of this name. Its secret stops working at once.'],
+          ['A token with this name exists. Its secret stops working at once.'],
           'Replace it',
           { danger: true },
         ))

@@ -24,7 +24,7 @@ function wordsOf({ state, view, works }) {
   if (works || !view) {
     return WORDS[state];
   }
-  return view.diskHealth === 'stalled' ? 'disk stalled' : view.rebuilding ? 'rebuilding' : 'cut off';
+  return view.diskHealth === 'stalled' ? 'disk stalled' : view.rebuilding ? 'rebuilding' : 'partitioned';
 }
 
 /** Draws what the watch says. */
@@ -150,7 +150,7 @@ function showLink(child, { node, from, to }, isBusy, narrow) {
     sent ??
       (isSilent
         ? link?.lastContactMs > SILENT_MS
-          ? `silent for ${age(link.lastContactMs)}`
+          ? `no contact for ${age(link.lastContactMs)}`
           : 'no response'
         : link
           ? `lag ${entries(link.lag)}`
