@@ -89,7 +89,7 @@ public sealed class BackupTests : ClusterTests
         Assert.False(File.Exists(file), "the file has its name only when it is whole");
         var cut = await Raftctl("backup", "verify", file + ".part", "--quick");
         Assert.Equal(7, cut.ExitCode);
-        Assert.Contains("cut short", cut.Error, StringComparison.Ordinal);
+        Assert.Contains("truncated", cut.Error, StringComparison.Ordinal);
 
         // A later try takes the place of what is left, and is whole.
         await SaveAsync(file);

@@ -49,7 +49,7 @@ public sealed class QuorumCommandTests : IAsyncLifetime
         Assert.NotEqual(ExitCodes.Ok, await _prompt.RunAsync("row", "delete", "carts", "42", "--w", "0"));
         Assert.Contains("is not a number of replicas", _prompt.Error, StringComparison.Ordinal);
         Assert.Contains(
-            "n is 1",
+            "n must be 1",
             (await _node.GetAsync("/v1/tables/carts/rows/42?n=2")).Text,
             StringComparison.Ordinal
         );

@@ -33,7 +33,7 @@ public sealed class OidcProviderTests
             async () =>
             {
                 var run = (await cluster.RaftctlAsync(Admin, "issuer", "create", "shop", "--file", file)).Succeeds();
-                return run.Error.Contains("there is no response in time", StringComparison.Ordinal) ? null : run;
+                return run.Error.Contains("the request timed out", StringComparison.Ordinal) ? null : run;
             }
         );
         Assert.Equal("keys: key-1", created.Out.Trim());

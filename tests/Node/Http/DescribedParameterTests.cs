@@ -10,7 +10,7 @@ public sealed class DescribedParameterTests
     private static readonly string[] _explained =
     [
         "conflicts applies only to requests for the rows",
-        "conflicts is of reads",
+        "conflicts applies only to reads",
     ];
 
     [Fact, Long]

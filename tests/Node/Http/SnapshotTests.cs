@@ -44,7 +44,7 @@ public sealed class SnapshotTests
 
         var future = await node.GetAsync("/v1/snapshot?since=3");
         Assert.Equal((400, "since"), (future.Status, future.Field));
-        Assert.Contains("this node stands at 2", future.Text, StringComparison.Ordinal);
+        Assert.Contains("this node is at revision 2", future.Text, StringComparison.Ordinal);
         Assert.Equal(
             (400, "since"),
             (await node.GetAsync("/v1/snapshot?since=x")) is var wrong ? (wrong.Status, wrong.Field) : default

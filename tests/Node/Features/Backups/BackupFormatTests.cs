@@ -86,7 +86,11 @@ public sealed class BackupFormatTests : IDisposable
             Assert.True(Fault(whole[..length], full) is not null, $"{length} bytes of {whole.Length}");
         }
 
-        Assert.Contains("something follows its end", Fault([.. whole, 0], full), StringComparison.Ordinal);
+        Assert.Contains(
+            "there is extra data after the end of the backup",
+            Fault([.. whole, 0], full),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -99,14 +103,14 @@ public sealed class BackupFormatTests : IDisposable
             Fault([.. whole[..8], 6, 0, 0, 0, .. whole[12..]], full: true)
         );
         Assert.Equal(
-            $"b is cut short: it ends at byte {whole.Length - 1}, in the checksum of the whole backup",
+            $"b is truncated: it ends at byte {whole.Length - 1}, in the checksum of the whole backup",
             Fault(whole[..^1], full: true)
         );
         var content = whole.AsSpan().IndexOf("MANIFEST-000004\n"u8);
         var changed = whole.ToArray();
         changed[content] ^= 1;
         Assert.Equal(
-            $"b is damaged: byte {content}: CURRENT, up to byte {content + 16}, does not have the SHA-256 that follows it",
+            $"b is corrupt: byte {content}: CURRENT, up to byte {content + 16}, does not match its SHA-256 checksum",
             Fault(changed, full: true)
         );
     }
@@ -125,7 +129,7 @@ public sealed class BackupFormatTests : IDisposable
             await writer.BeginAsync(Header(new BackupFile(name, 1)), TestContext.Current.CancellationToken);
         }
 
-        Assert.Contains("a file named", Fault(written.ToArray(), full: true), StringComparison.Ordinal);
+        Assert.Contains("an invalid file entry", Fault(written.ToArray(), full: true), StringComparison.Ordinal);
     }
 
     private static BackupHeader Header(params BackupFile[] files) =>

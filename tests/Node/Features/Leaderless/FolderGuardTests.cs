@@ -66,7 +66,7 @@ public sealed class FolderGuardTests
         copies[3].Begin();
 
         Assert.NotEqual(copies[1].Node.Local.Open().Origin, copies[3].Node.Local.Open().Origin);
-        await copies[3].Logged.WhenLoggedAsync("is a copy of that of n1");
+        await copies[3].Logged.WhenLoggedAsync("is a copy of the directory of n1");
         await Eventually.HoldsAsync("it is filled", () => copies[3].Node.IncompleteTables == 0);
         Assert.Equal("1", await copies[3].ValueAsync("k", _all));
     }

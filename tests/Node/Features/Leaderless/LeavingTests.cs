@@ -9,7 +9,7 @@ public sealed class LeavingTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory, Long]
-    [InlineData(true, "the disk of n3 is low")]
+    [InlineData(true, "n3 is low on disk space")]
     [InlineData(false, "n3 does not respond")]
     public async Task Removal_that_waits_names_the_member_that_takes_no_rows(bool isLow, string cause)
     {

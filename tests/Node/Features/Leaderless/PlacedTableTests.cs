@@ -20,7 +20,7 @@ public sealed class PlacedTableTests
         Assert.Equal("leaderless.partitions", (await node.SendAsync("PUT", "/v1/tables/all", Placed)).Field);
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/tables/all", """{"leaderless":{"n":1}}""")).Status);
         Assert.Contains(
-            "is not placed",
+            "is not sharded",
             (await node.GetAsync("/v1/tables/all/placement")).Text,
             StringComparison.Ordinal
         );

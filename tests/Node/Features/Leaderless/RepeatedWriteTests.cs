@@ -237,7 +237,7 @@ public sealed class RepeatedWriteTests
     }
 
     private static bool HasWarnedOfAge(TestHolder node) =>
-        node.Logged.Lines.Exists(line => line.Contains("its specified age", StringComparison.Ordinal));
+        node.Logged.Lines.Exists(line => line.Contains("the age that the client reported", StringComparison.Ordinal));
 
     /// <summary>Has the replicas' memory of attempts reach back further than any repeat waits.</summary>
     private static void PassHorizon(TestCopies copies) =>

@@ -127,7 +127,7 @@ public sealed class VoterChangeTests
         copies[3].IsAway = false;
         copies[3].Begin();
         Assert.StartsWith(
-            "n3 has yet to deliver",
+            "n3 has not yet delivered",
             await copies[1].Node.PrepareRemovalAsync("n3", Cancellation),
             StringComparison.Ordinal
         );

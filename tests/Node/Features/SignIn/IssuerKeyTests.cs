@@ -34,7 +34,7 @@ public sealed class IssuerKeyTests : SignInFixture
         Provider.Status = 0;
         ApiTime.HasLimits = true;
 
-        Assert.Contains("no response in time", (await DefineAsync()).Json.Text("error"), StringComparison.Ordinal);
+        Assert.Contains("the request timed out", (await DefineAsync()).Json.Text("error"), StringComparison.Ordinal);
 
         Provider.Status = 200;
         ApiTime.HasLimits = false;
@@ -205,7 +205,7 @@ public sealed class IssuerKeyTests : SignInFixture
         var misnamed = await DefineAsync($"{{'issuer':'{Provider.Url}/tenant'}}");
 
         Assert.Contains("--issuer-allow", rejected.Text, StringComparison.Ordinal);
-        Assert.Contains("calls itself", misnamed.Json.Text("error"), StringComparison.Ordinal);
+        Assert.Contains("reports its issuer as", misnamed.Json.Text("error"), StringComparison.Ordinal);
         Provider.JwksUrl = $"{other.Url}/jwks";
         Assert.Contains("--issuer-allow", (await DefineAsync()).Json.Text("error"), StringComparison.Ordinal);
         Assert.Equal((0, 0), (Provider.Fetches, other.Fetches));

@@ -257,7 +257,7 @@ public sealed class DepartureTests
         await using var ap = await StartAsync("ap");
         await ShareAsync(Three, eu, us, ap);
         await CutAsync(eu, us, ap);
-        Assert.Contains("has not said why", (await HearNothingAsync("eu"))?.Message, StringComparison.Ordinal);
+        Assert.Contains("for an unknown reason", (await HearNothingAsync("eu"))?.Message, StringComparison.Ordinal);
         Assert.Equal("eu us ap", await SitesAsync(us));
         _ = await HearNothingAsync("ap");
         Assert.Equal("", await SitesAsync(us));
@@ -295,7 +295,7 @@ public sealed class DepartureTests
         Assert.Equal(0, await prompt.RunAsync("table", "unshare", "t", "--force"));
         await HasSitesAsync(ap, "eu ap");
         Assert.Contains(
-            "has left t",
+            "home, no longer shares t",
             (await ap.SendAsync("PUT", $"{Table}/rows/1", "{}")).Text,
             StringComparison.Ordinal
         );

@@ -166,7 +166,7 @@ public sealed class FailoverStateTests
 
         await UntilAsync(async () =>
             (await us.GetAsync("/readyz?sites=true&exclude=store")).Text.Contains(
-                "whose home",
+                "for which it is the home site",
                 StringComparison.Ordinal
             )
         );
@@ -377,7 +377,9 @@ public sealed class FailoverStateTests
         await us.WriteAsync("PUT", "/v1/sites/eu", proxy.Urls);
         await SaysAsync(us, eu, "the connection broke");
 
-        await UntilAsync(async () => (await us.GetAsync(Fit)).Text.Contains("copies tables", StringComparison.Ordinal));
+        await UntilAsync(async () =>
+            (await us.GetAsync(Fit)).Text.Contains("copying tables", StringComparison.Ordinal)
+        );
         us.Consensus.Answer = null;
         await LinkAsync(eu, us);
         await UntilAsync(async () => us.RowsOf().Count == 40 && (await us.GetAsync(Fit)).Status == 200);

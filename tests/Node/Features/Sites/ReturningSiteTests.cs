@@ -94,7 +94,7 @@ public sealed class ReturningSiteTests
         await us.WriteAsync("PUT", Table, """{"sites":["us","eu"]}""");
         await LinkAsync(eu, us);
 
-        await SaysAsync(us, eu, "rows from an earlier sharing");
+        await SaysAsync(us, eu, "rows from an earlier period of sharing");
         Assert.Empty(eu.RowsOf());
     }
 

@@ -50,7 +50,7 @@ public sealed class SiteInputTests
         await us.SetAsync("1", "{}");
         await eu.SeesAsync("1", "{}");
         await LinkAsync(eu, namesake);
-        await eu.WaitsAsync("other-site", "another cluster than before is called us");
+        await eu.WaitsAsync("other-site", "a different cluster now uses the site name us");
         await namesake.WaitsAsync("other-site", "knows another cluster as us");
         Assert.Empty(namesake.RowsOf());
 

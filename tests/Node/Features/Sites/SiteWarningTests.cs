@@ -61,8 +61,8 @@ public sealed class SiteWarningTests
 
         Assert.InRange(eu.Leases.Peek(eu.RowsOf()[1].Lease)!.Value, TimeSpan.FromMinutes(30), TimeSpan.FromHours(1));
         Assert.Empty(await eu.ConflictsAsync());
-        await WarnsAsync(eu, "the history of the site us is");
-        await WarnsAsync(us, "the history of the site us is");
+        await WarnsAsync(eu, "the latest write timestamp of the site us is");
+        await WarnsAsync(us, "the latest write timestamp of the site us is");
     }
 
     [Fact]
@@ -104,7 +104,7 @@ public sealed class SiteWarningTests
         await eu.SeesAsync("late", "{}");
 
         var warnings = await eu.WarningsAsync();
-        Assert.Equal(count, warnings.Count(static one => one.Contains("us had dropped", StringComparison.Ordinal)));
+        Assert.Equal(count, warnings.Count(static one => one.Contains("us had compacted", StringComparison.Ordinal)));
         await eu.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
         Assert.Empty(await eu.WarningsAsync());
     }

@@ -343,7 +343,7 @@ public sealed class SuccessorTests
     private static async Task StayApartAsync(TestNode withNew, TestNode withOld)
     {
         await SaysAsync(withNew, withOld, "this site has stopped sharing");
-        await SaysAsync(withOld, withNew, "its t is a later one");
+        await SaysAsync(withOld, withNew, "its t is a newer table");
         Assert.Equal(("new", "old"), (KeysOf(withNew), KeysOf(withOld)));
     }
 

@@ -187,7 +187,7 @@ public sealed class WorkerTests
         await node.PutAsync("b", "1");
         var (one, other) = (await node.TakeAsync(1), await node.TakeAsync(1));
 
-        await RefusedAsync(409, $$"""{"claim":9,"done":["{{one.Ids[0]}}"]}""", "never given claim 9");
+        await RefusedAsync(409, $$"""{"claim":9,"done":["{{one.Ids[0]}}"]}""", "never issued claim 9");
         await RefusedAsync(409, $$"""{"claim":1,"done":["{{one.Ids[0]}}","{{other.Ids[0]}}"]}""", "does not hold");
         await RefusedAsync(409, """{"claim":1,"done":["99-0-0000"]}""", "does not hold");
         await RefusedAsync(400, """{"claim":1,"done":["2-0-ffff"]}""", "before a restore");

@@ -81,7 +81,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         await File.WriteAllBytesAsync(_folder.Sub(which), bytes, TestContext.Current.CancellationToken);
         var (code, _, error) = await RunAsync("verify", Full, First, "--quick");
         Assert.Equal(ExitCode.Corrupt, code);
-        Assert.Contains("is damaged", error, StringComparison.Ordinal);
+        Assert.Contains("is corrupt", error, StringComparison.Ordinal);
         Assert.Equal(ExitCode.Corrupt, (await RestoreAsync(Full, First)).Code);
         Assert.False(Directory.Exists(Data));
     }
@@ -183,8 +183,8 @@ public sealed class BackupCommandTests : IAsyncLifetime
     {
         await IsRefusedAsync("is an increment since revision 2: name the full backup it builds on first", First);
         await IsRefusedAsync("revisions 3 to 4 are missing", Full, Second);
-        await IsRefusedAsync("name them in their order", Full, First, Second, First);
-        await IsRefusedAsync("only the first file may be one", Full, Full);
+        await IsRefusedAsync("list the files from oldest to newest", Full, First, Second, First);
+        await IsRefusedAsync("only the first file may be a full backup", Full, Full);
         await IsRefusedAsync("they go from 2 to 4", Full, First, "--to-revision", "9");
         await IsRefusedAsync("they go from 2 to 4", Full, First, "--to-revision", "1");
 
@@ -195,7 +195,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         await BackupFiles.IncrementAsync(other, 2, _folder.Sub("stranger"));
         var (code, _, error) = await RestoreAsync(Full, _folder.Sub("stranger"));
         Assert.Equal(ExitCode.Corrupt, code);
-        Assert.Contains("does not continue what is before it", error, StringComparison.Ordinal);
+        Assert.Contains("does not continue the preceding backup", error, StringComparison.Ordinal);
         Assert.False(Directory.Exists(Data));
     }
 

@@ -34,7 +34,8 @@ internal static class BackupRequest
             await request.RejectAsync(
                 new Problem(
                     ProblemCode.Overloaded,
-                    $"{BackupSource.MaxConcurrent} backups of this node are being made already"
+                    $"{BackupSource.MaxConcurrent} backups of this node are already in progress; retry when one has "
+                        + "finished"
                 )
                 {
                     Retryable = true,
@@ -147,8 +148,8 @@ internal static class BackupRequest
         {
             return new Problem(
                 ProblemCode.Compacted,
-                $"revision {since} was compacted, so what happened since is not known; "
-                    + $"the oldest revision that an increment can build on is {oldest}: take a full backup",
+                $"revision {since} was compacted, so the changes since then are no longer available; the oldest "
+                    + $"revision that an incremental backup can build on is {oldest}: take a full backup",
                 Since
             )
             {
@@ -158,7 +159,7 @@ internal static class BackupRequest
 
         return Problem.Malformed(
             Since,
-            $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"
+            $"since: revision {since} has not happened yet; this node is at revision {rejection.Revision}"
         );
     }
 
@@ -171,7 +172,7 @@ internal static class BackupRequest
         {
             return new Problem(
                 ProblemCode.NotCaughtUp,
-                "this node is being rebuilt from the others: it has no complete replica yet"
+                "this node is being rebuilt from the other members, and has no complete replica yet"
             )
             {
                 Retryable = true,
@@ -184,9 +185,9 @@ internal static class BackupRequest
                 when options.Consistency == ReadConsistency.Local && node.Get<BackupSource>().LacksEarlierWrites() =>
                 new Problem(
                     ProblemCode.NotCaughtUp,
-                    "this node's log has writes from before its start, which it applies only under a leader, so a "
-                        + "backup would lack them: start a majority, or stop the node and run 'raftctl recover' on a "
-                        + "copy of its folder"
+                    "this node's log has writes from before its last start that it can't apply until there is a "
+                        + "leader, so a backup would lack them: start a majority of the nodes, or stop the node and "
+                        + "run 'raftctl recover' on a copy of its data directory"
                 )
                 {
                     Retryable = true,
@@ -194,14 +195,16 @@ internal static class BackupRequest
             ReadGateResult.Open => null,
             ReadGateResult.NoLeader => new Problem(
                 ProblemCode.NoLeader,
-                "no leader could be confirmed in time, "
-                    + "so it is unknown whether this replica has all that was acknowledged; "
-                    + "with Raft-Consistency: local it is backed up as it is"
+                "no leader could be confirmed in time, so it is unknown whether this replica has all acknowledged "
+                    + "writes; send Raft-Consistency: local to back it up as it is"
             )
             {
                 Retryable = true,
             },
-            _ => new Problem(ProblemCode.NotCaughtUp, "this replica did not become as fresh as requested in time")
+            _ => new Problem(
+                ProblemCode.NotCaughtUp,
+                "this replica did not catch up to the requested consistency level in time"
+            )
             {
                 Retryable = true,
             },

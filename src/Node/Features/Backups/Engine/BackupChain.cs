@@ -86,8 +86,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         if (target.Excludes(first) || target.Revision > last.Revision || target.Time > last.CreatedAt)
         {
             var range = new Archive.RestorableRange(first.Revision, last.Revision, first.CreatedAt, last.CreatedAt);
-            var span = target.Time is null ? $"go from {range.From} to {range.To}" : $"have {range}";
-            throw new BackupException($"{target} is not in them: they {span}", ExitCode.Usage);
+            var span = target.Time is null ? $"go from {range.From} to {range.To}" : $"cover {range}";
+            throw new BackupException($"{target} is not in these backups: they {span}", ExitCode.Usage);
         }
 
         // The files that end before the target, and the one that has it.
@@ -151,7 +151,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     /// <summary>Why a named file can't start a chain; null if it can.</summary>
     private static string? FindFirstFileError(string file, BackupHeader header) =>
         header.IsIncrement
-            ? $"{file} is an increment since revision {header.Since}: name the full backup it builds on first"
+            ? $"{file} is an incremental backup since revision {header.Since}: name the full backup it builds on first"
             : null;
 
     /// <summary>Why a named file can't follow the one before it; null if it can.</summary>
@@ -164,13 +164,13 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     {
         if (!next.IsIncrement)
         {
-            return $"{file} is a full backup, and only the first file may be one";
+            return $"{file} is a full backup, and only the first file may be a full backup";
         }
 
         if (next.ClusterId != first.ClusterId || next.Epoch != first.Epoch)
         {
-            return $"{file} is of cluster {next.ClusterId}, epoch {next.Epoch}, "
-                + $"and those before it of {first.ClusterId}, epoch {first.Epoch}";
+            return $"{file} is from cluster {next.ClusterId}, epoch {next.Epoch}, but the files before it are from "
+                + $"{first.ClusterId}, epoch {first.Epoch}";
         }
 
         if (next.Since > previous.Header.Revision)
@@ -182,15 +182,15 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
         if (next.Revision < previous.Header.Revision || next.Index < previous.Header.Index)
         {
-            return $"{file} ends at revision {next.Revision}, "
-                + $"and {previous.File} before it at {previous.Header.Revision}: name them in their order";
+            return $"{file} ends at revision {next.Revision}, but the preceding file {previous.File} ends at "
+                + $"{previous.Header.Revision}: list the files from oldest to newest";
         }
 
         // Writes to tables without a leader make no log entries, so only the times order two such files.
         if (next.HasLeaderlessRows && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
         {
-            return $"{file} has older rows of tables without a leader than {previous.File} before it: "
-                + $"name them in their order";
+            return $"{file} has older rows of leaderless tables than {previous.File} before it: list the files from "
+                + "oldest to newest";
         }
 
         return null;
@@ -253,7 +253,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         if (id != first.Header.HistoryId)
         {
             throw new BackupException(
-                $"{file.Input.Name} is of another cluster than {first.Input.Name}, although their cluster ids are equal"
+                $"{file.Input.Name} is from another cluster than {first.Input.Name}, although their cluster ids are "
+                    + "equal"
             );
         }
     }
@@ -272,8 +273,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         if (reader.LeaderlessReadAt is { } readAt && readAt > target.Time)
         {
             throw new BackupException(
-                $"{name} has rows of tables without a leader from up to {Archive.RestorableRange.Format(readAt)}, "
-                    + $"which is after {target}: only an earlier backup, a later time or --to-revision can be used",
+                $"{name} has rows of leaderless tables that were read as late as "
+                    + $"{Archive.RestorableRange.Format(readAt)}, which is after {target}: use an earlier backup, a "
+                    + "later time or --to-revision",
                 ExitCode.Usage
             );
         }
@@ -289,8 +291,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         if (found != header.Position)
         {
             throw new BackupException(
-                $"{name} holds rows that stand at revision {found.Revision} with state hash {found.StateHash}, "
-                    + $"and says revision {header.Revision} with {header.StateHash}"
+                $"{name} holds rows at revision {found.Revision} with state hash {found.StateHash}, but its header "
+                    + $"says revision {header.Revision} with {header.StateHash}"
             );
         }
     }
@@ -338,11 +340,11 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         }
         catch (HistoryMismatchException other)
         {
-            throw new BackupException($"{name} does not continue what is before it: {other.Message}");
+            throw new BackupException($"{name} does not continue the preceding backup: {other.Message}");
         }
         catch (Exception malformed) when (malformed is ExpectationException or InvariantException)
         {
-            throw new BackupException($"{name} holds what this version can't read: {malformed.Message}");
+            throw new BackupException($"{name} contains data that this version can't read: {malformed.Message}");
         }
 
         var areRowsTooNew =

@@ -196,7 +196,8 @@ internal sealed record BackupHeader
     public static BackupHeader Read(ReadOnlySpan<byte> json)
     {
         var header =
-            JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");
+            JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader)
+            ?? throw new JsonException("the header is null");
         header = header with { CurrentTerm = Math.Max(header.CurrentTerm, header.NodeTerm), NodeTerm = 0 };
         return header.FindError() is { } error ? throw new JsonException(error) : header;
     }
@@ -206,17 +207,17 @@ internal sealed record BackupHeader
     {
         if (StateVersion > EntryCodec.Format)
         {
-            return $"rows of state version {StateVersion}; this version applies up to {EntryCodec.Format}";
+            return $"rows of state version {StateVersion}; this version supports up to {EntryCodec.Format}";
         }
 
         if (Kind is not (Full or Increment or Segment))
         {
-            return $"a backup of kind '{Kind}'";
+            return $"a backup of the unknown kind '{Kind}'";
         }
 
         if (IsIncrement && Since is null)
         {
-            return "an increment without 'since'";
+            return "an incremental backup without 'since'";
         }
 
         if (!IsIncrement && Files.IsDefaultOrEmpty)
@@ -226,19 +227,19 @@ internal sealed record BackupHeader
 
         if (Revision < 0 || Index < 0 || Term < 0 || Epoch < 1 || Members.IsDefaultOrEmpty)
         {
-            return "a position, an epoch or members that no cluster has";
+            return "an invalid log position, epoch or member list";
         }
 
         if (!UInt128.TryParse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out _))
         {
-            return "a state hash that is none";
+            return "an invalid state hash";
         }
 
         // A restore creates these files, so a name must not lead out of its folder.
         var invalid = Files.IsDefault
             ? null
             : Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsSafeFileName(file.Name));
-        return invalid is null ? null : $"a file named '{invalid.Name}' of {invalid.Length} bytes";
+        return invalid is null ? null : $"an invalid file entry '{invalid.Name}' of {invalid.Length} bytes";
     }
 }
 

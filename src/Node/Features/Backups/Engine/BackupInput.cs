@@ -49,7 +49,7 @@ internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStr
         {
             reader.Dispose();
             throw new BackupException(
-                $"{Name} is not what its name says: it has {PreparedBackup.NameOf(reader.Header)} of "
+                $"{Name} does not match its file name: it contains {PreparedBackup.NameOf(reader.Header)} of "
                     + BackupOwner.Of(reader.Header).History
             );
         }

@@ -159,27 +159,27 @@ internal sealed class BackupReader : IDisposable
         var piece = buffer.Memory.Span[..BackupFormat.PieceBytes];
         return BrotliDecoder.TryDecompress(ReadPiece(minLength: 1), piece, out var length) && length > 0
             ? piece[..length].ToArray()
-            : throw DamageError(at, "a piece can't be decompressed");
+            : throw DamageError(at, "a block can't be decompressed");
     }
 
     private byte[] ReadPiece(int minLength)
     {
         Span<byte> length = stackalloc byte[sizeof(int)];
         var at = Offset;
-        Read(length, "a piece's length");
+        Read(length, "a block's length");
         var count = BinaryPrimitives.ReadInt32LittleEndian(length);
         if (count < minLength || count > BackupFormat.PieceBytes)
         {
-            throw DamageError(at, "a piece has an impossible length");
+            throw DamageError(at, "a block has an invalid length");
         }
 
         var piece = new byte[count];
-        Read(piece, "a piece");
-        CheckHash(SHA256.HashData(piece), at, "a piece");
+        Read(piece, "a block");
+        CheckHash(SHA256.HashData(piece), at, "a block");
         return piece;
     }
 
-    public BackupException DamageError(long at, string what) => new($"{_name} is damaged: byte {at}: {what}");
+    public BackupException DamageError(long at, string what) => new($"{_name} is corrupt: byte {at}: {what}");
 
     public void Dispose()
     {
@@ -208,13 +208,13 @@ internal sealed class BackupReader : IDisposable
         if (format is < BackupFormat.Plain or > BackupFormat.Partial)
         {
             throw new BackupException(
-                $"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Partial}"
+                $"{_name} has format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Partial}"
             );
         }
 
         if (length is < 2 or > BackupFormat.MaximumHeader)
         {
-            throw DamageError(BackupFormat.HeaderLengthOffset, "the header has an impossible length");
+            throw DamageError(BackupFormat.HeaderLengthOffset, "the header has an invalid length");
         }
 
         var json = new byte[length];
@@ -252,7 +252,7 @@ internal sealed class BackupReader : IDisposable
         CheckHash(_totalHash.GetCurrentHash(), at, "the whole backup");
         if (_source.Read(_chunk, 0, 1) > 0)
         {
-            throw DamageError(Offset, "something follows its end");
+            throw DamageError(Offset, "there is extra data after the end of the backup");
         }
 
         IsAtEnd = true;
@@ -274,7 +274,7 @@ internal sealed class BackupReader : IDisposable
             || BinaryPrimitives.ReadInt64LittleEndian(head[(1 + file.Name.Length)..]) != file.Length
         )
         {
-            throw DamageError(at, $"another file than {file.Name} of {file.Length} bytes begins");
+            throw DamageError(at, $"expected the file {file.Name} of {file.Length} bytes, but found a different one");
         }
 
         at = Offset;
@@ -301,7 +301,7 @@ internal sealed class BackupReader : IDisposable
         Read(expected, $"the checksum of {what}");
         if (!computed.SequenceEqual(expected))
         {
-            throw DamageError(at, $"{what}, up to byte {end}, does not have the SHA-256 that follows it");
+            throw DamageError(at, $"{what}, up to byte {end}, does not match its SHA-256 checksum");
         }
     }
 
@@ -310,7 +310,7 @@ internal sealed class BackupReader : IDisposable
         var read = _source.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         if (read < bytes.Length)
         {
-            throw new BackupException($"{_name} is cut short: it ends at byte {Offset + read}, in {what}");
+            throw new BackupException($"{_name} is truncated: it ends at byte {Offset + read}, in {what}");
         }
 
         _totalHash.AppendData(bytes);

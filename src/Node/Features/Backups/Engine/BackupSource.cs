@@ -144,7 +144,7 @@ public sealed class BackupSource(
     /// <exception cref="IOException">The history since that revision has just been dropped.</exception>
     internal PreparedBackup PrepareSegment(long since, DateTimeOffset caughtUpAt) =>
         PrepareChanges(since, BackupHeader.Segment, at => TimeOf(at, caughtUpAt), leaderlessRows: null, out _)
-        ?? throw new IOException($"the history since revision {since} was dropped");
+        ?? throw new IOException($"the history since revision {since} was compacted");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
     /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>

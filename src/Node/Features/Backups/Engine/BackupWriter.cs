@@ -64,7 +64,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
             var read = await RandomAccess.ReadAsync(handle, _chunk.AsMemory(0, length), at, token);
             if (read == 0)
             {
-                throw new IOException($"{path} ends at byte {at}, before its length of {file.Length}");
+                throw new IOException($"{path} ends at byte {at}, before its expected length of {file.Length}");
             }
 
             await WritePartBytesAsync(_chunk.AsMemory(0, read), token);

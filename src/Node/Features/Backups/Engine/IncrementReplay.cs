@@ -82,7 +82,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                         End(reached, scratchCopy, firstOutcome: null);
                         return;
                     case var other:
-                        throw Malformed($"a record of kind {other}");
+                        throw Malformed($"a record of the unknown kind {other}");
                 }
             }
         }
@@ -118,7 +118,10 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         var header = source.Header;
         if (reached != header.Revision || _offsetInPiece < _piece.Length || source.NextPiece() is not null)
         {
-            throw Malformed($"it ends at revision {reached}, and should at {header.Revision} and with its last byte");
+            throw Malformed(
+                $"the data ends at revision {reached}, but should end at revision {header.Revision} with no bytes "
+                    + "left over"
+            );
         }
 
         if (target is null)
@@ -153,8 +156,8 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         if (reached.StateHash != expected.StateHash)
         {
             throw new HistoryMismatchException(
-                $"it ends at revision {reached.Revision} with state hash {reached.StateHash}, "
-                    + $"and should at revision {expected.Revision} with {expected.StateHash}"
+                $"it ends at revision {reached.Revision} with state hash {reached.StateHash}, but should end at "
+                    + $"revision {expected.Revision} with {expected.StateHash}"
             );
         }
     }
@@ -165,7 +168,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         var transaction = new RecordedTransaction(ReadInt64(), ReadInt64(), ReadInt64(), ReadInt64());
         return transaction.Revision == expectedRevision
             ? transaction
-            : throw Malformed($"revision {transaction.Revision} where {expectedRevision} should stand");
+            : throw Malformed($"revision {transaction.Revision} where {expectedRevision} was expected");
     }
 
     /// <summary>Reads the changes of a transaction, and applies them to a store unless that is null.</summary>
@@ -194,7 +197,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     store?.Clear(table, new KeyRange(key, end), size);
                     break;
                 default:
-                    throw Malformed($"operation {(byte)operation}");
+                    throw Malformed($"the unknown operation {(byte)operation}");
             }
         }
 
@@ -202,7 +205,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     }
 
     private BackupException Malformed(string what) =>
-        source.DamageError(source.Offset, $"before it an increment holds {what}");
+        source.DamageError(source.Offset, $"the incremental backup is invalid before this offset: {what}");
 
     private byte ReadByte() => Next(sizeof(byte)).U8();
 
@@ -240,7 +243,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         {
             if (_offsetInPiece == _piece.Length)
             {
-                _piece = source.NextPiece() ?? throw Malformed("less than it says");
+                _piece = source.NextPiece() ?? throw Malformed("less data than its length field specifies");
                 _offsetInPiece = 0;
             }
 

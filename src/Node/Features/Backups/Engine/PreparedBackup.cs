@@ -47,7 +47,10 @@ internal sealed class PreparedBackup(
         }
         catch (OperationCanceledException) when (Revoked.IsCancellationRequested)
         {
-            throw new IOException("the backup was too slow: the node needs the space of the old files that it held");
+            throw new IOException(
+                "the backup was too slow and was aborted: the node needs the disk space of the old files that the "
+                    + "backup kept in use"
+            );
         }
     }
 

@@ -20,8 +20,8 @@ internal static class BackupSpec
                 InQuery(
                     "since",
                     Amount,
-                    "An increment: the changes since this revision, to apply on top of a backup that "
-                        + "reaches it. It must be one that can still be read (oldestRevision), or 0."
+                    "Requests an incremental backup: the changes since this revision, to apply on top of a backup "
+                        + "that reaches it. It must be one that can still be read (oldestRevision), or 0."
                 ),
                 RequestHeaders.Consistency,
                 RequestHeaders.Session,
@@ -32,11 +32,9 @@ internal static class BackupSpec
             [
                 new(
                     200,
-                    "The backup. It is followed by the trailer Content-Digest (RFC 9530) with the SHA-256 of all "
-                        + "of it. "
-                        + "With format=3 as a parameter in Accept, the node streams tables without a leader, "
-                        + "and needs no "
-                        + "disk space for them.",
+                    "The backup. It is followed by the trailer Content-Digest (RFC 9530) with the SHA-256 of all of "
+                        + "it. With format=3 as a parameter in Accept, the node streams leaderless tables, and needs "
+                        + "no disk space for them.",
                     Body.Of(Binary, "application/vnd.raftcluster.backup"),
                     new Header("Content-Disposition", Text, "The file's name."),
                     new Header("Trailer", Text, "Content-Digest.")

@@ -90,12 +90,12 @@ internal static class SendBackup
         }
 
         since = Numbers.Read(text, min: 0, max: long.MaxValue);
-        return since is null ? Problem.Malformed(Since, "since is not a revision: an integer is expected") : null;
+        return since is null ? Problem.Malformed(Since, "since must be a revision number (an integer)") : null;
     }
 
     /// <summary>Rejects a conditional header, such as <c>If-Match</c>.</summary>
     private static Problem? CheckOptions(RequestOptions options) =>
         options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")
+            ? Problem.Malformed(header, $"{header} applies only to a single row; a backup has no entity tag")
             : null;
 }

@@ -32,8 +32,7 @@ internal static class BackupSeries
     );
     public static readonly SeriesDefinition ArchiveLag = _all.Gauge(
         "raftcluster_archive_lag_seconds",
-        "Time since the archive was last up to date, except for tables without a leader; missing without "
-            + "--archive-every."
+        "Time since the archive was last up to date, except for leaderless tables; missing without --archive-every."
     );
 
     public static IReadOnlyList<SeriesDefinition> All => _all;

@@ -26,7 +26,10 @@ internal sealed class DeviceRemoval(string key)
     public static Problem? Check(string key) =>
         key.Length == KeyLength && key.All(char.IsAsciiHexDigitLower)
             ? null
-            : Problem.Malformed("device", $"device is the SHA-256 of its id, as {KeyLength} hexadecimal digits");
+            : Problem.Malformed(
+                "device",
+                $"device must be the SHA-256 of the device's id, as {KeyLength} hexadecimal digits"
+            );
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch

@@ -101,16 +101,17 @@ internal sealed class UploadBinding(
     private static string? CheckForm(UploadRowInput row) =>
         row switch
         {
-            { Table: TableNames.KeyValue } => "kv has no columns to merge: use a table",
+            { Table: TableNames.KeyValue } =>
+                "uploads can't write to kv, because it has no columns to merge: use a table",
             _ when (
                     TableChecks.Check("table", row.Table)
                     ?? TableChecks.CheckWritable("table", row.Table)
                     ?? Keys.Check("key", row.Key, mayBeEmpty: false, row.Table)
                 )
                     is { } problem => problem.Detail,
-            { Base: null, Value: null } => "base and value are both null",
-            { Base.ValueKind: not JsonValueKind.Object } => "base is a JSON object, or null for an insert",
-            { Value.ValueKind: not JsonValueKind.Object } => "value is a JSON object, or null for a delete",
+            { Base: null, Value: null } => "base and value must not both be null",
+            { Base.ValueKind: not JsonValueKind.Object } => "base must be a JSON object, or null for an insert",
+            { Value.ValueKind: not JsonValueKind.Object } => "value must be a JSON object, or null for a delete",
             _ => null,
         };
 
@@ -252,7 +253,10 @@ internal sealed class UploadBinding(
 
         if (definition.Leaderless is not null)
         {
-            return (RejectionKind.Malformed, $"{row.Table} has no leader, which uploads need");
+            return (
+                RejectionKind.Malformed,
+                $"{row.Table} is a leaderless table, and uploads require a table with a leader"
+            );
         }
 
         // A free table has no declared columns, so there is nothing to check or to generate.
@@ -271,7 +275,10 @@ internal sealed class UploadBinding(
         var added = generated.Length + (isListed ? 0 : LengthOf(definition));
         if (_addedBytes + added > MaxAddedBytes)
         {
-            return (RejectionKind.TooLarge, "the upload's definitions and defaults have more than 2 MiB");
+            return (
+                RejectionKind.TooLarge,
+                "the table definitions and column defaults that the upload needs exceed 2 MiB"
+            );
         }
 
         _addedBytes += added;

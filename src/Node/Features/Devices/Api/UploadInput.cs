@@ -35,7 +35,10 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
         var number = reader.Integer("number", 0, long.MaxValue - 1);
         if ((device is null) != (number is null))
         {
-            reader.Fail(device is null ? "device" : "number", "is missing: device and number go together");
+            reader.Fail(
+                device is null ? "device" : "number",
+                "is missing: device and number must be specified together"
+            );
         }
 
         var writes = ReadList(reader, "writes", ReadWrite);
@@ -43,7 +46,7 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
         if (writes.Sum(static write => write.Rows.Length) > MaxRows)
         {
             reader.Fail(
-                new ValidationError("writes", $"have more than {MaxRows} rows together", ValidationErrorKind.TooLong)
+                new ValidationError("writes", $"have more than {MaxRows} rows in total", ValidationErrorKind.TooLong)
             );
         }
 
@@ -86,7 +89,7 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
         var id = reader.Text(name);
         if (id is { Length: 0 or > MaxIdLength })
         {
-            reader.Fail(name, $"has 1 to {MaxIdLength} characters");
+            reader.Fail(name, $"must have 1 to {MaxIdLength} characters");
         }
 
         return id;
@@ -97,7 +100,7 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
         var list = reader.Required(name);
         if (list.ValueKind != JsonValueKind.Array)
         {
-            reader.Fail(name, "is no array");
+            reader.Fail(name, "must be an array");
             return [];
         }
 

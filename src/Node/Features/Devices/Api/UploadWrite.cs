@@ -84,8 +84,9 @@ internal sealed class UploadWrite(UploadInput input) : Write
     private static Problem OutOfStep(OperationResult.Uploaded last) =>
         new(
             ProblemCode.OutOfStep,
-            $"the device's last upload here has the number {last.Number}, and this one neither repeats nor follows it: "
-                + "the cluster was restored, or the device's file was copied; nothing changed",
+            $"the device's last upload here has the number {last.Number}, and this upload is neither a retry of it "
+                + "nor the next in sequence: the cluster was restored, or the device's file was copied; nothing "
+                + "changed",
             "number"
         )
         {

@@ -56,7 +56,7 @@ internal static class PostUpload
     {
         if (options.Condition is { } header)
         {
-            return Problem.Malformed(header, $"{header} is about one row; each row of an upload has its base");
+            return Problem.Malformed(header, $"{header} is not allowed on an upload: set base on each row instead");
         }
 
         return options.Durability == Durability.Leader

@@ -24,7 +24,11 @@ internal static class UploadSpec
         "UploadWrite",
         ObjectOf(
             Required("id", _id, "Identifies the write in the response."),
-            Optional("wins", Bool, "The write also replaces what the device has not seen."),
+            Optional(
+                "wins",
+                Bool,
+                "If true, the write also overwrites concurrent changes that the device has not seen."
+            ),
             Required("rows", ArrayOf(_row), "The rows, which change together or not at all.")
         )
     );
@@ -32,7 +36,12 @@ internal static class UploadSpec
     private static readonly Schema _upload = Named(
         "Upload",
         ObjectOf(
-            Optional("device", _id, "A random id. Without it nothing is remembered, and all columns count as plain."),
+            Optional(
+                "device",
+                _id,
+                "A random id of the device. Without it, the cluster does not record the upload for retries, and "
+                    + "treats all columns as plain columns without merge rules."
+            ),
             Optional(
                 "number",
                 Amount,
@@ -46,17 +55,17 @@ internal static class UploadSpec
         new("upload", "Merges the writes that a device made offline.")
         {
             Description =
-                "Only columns that differ between base and value are written. "
-                + "Each write is applied completely or rejected, "
-                + "and blocks no other. A device's last upload is replayed when its bytes come again. "
-                + $"At most {UploadInput.MaxRows:N0} rows and {ByteSize.Format(RequestBody.MaxLength)}.",
+                "Only columns that differ between base and value are written. Each write is applied completely or "
+                + "rejected, and blocks no other. If a device sends its last upload again unchanged, it gets the "
+                + $"original response. At most {UploadInput.MaxRows:N0} rows and "
+                + $"{ByteSize.Format(RequestBody.MaxLength)}.",
             Parameters = RequestHeaders.OfWrites,
             Body = Body.Json(_upload),
             Responses =
             [
                 new(
                     200,
-                    "All writes were applied but those listed.",
+                    "All writes were applied except those listed.",
                     Body.Json(UploadJson.Default.UploadResultBody),
                     ResponseHeaders.Replayed
                 ),
@@ -72,12 +81,16 @@ internal static class UploadSpec
         };
 
     public static EndpointSpec Forget() =>
-        new("forgetDevice", "Forgets a device's last upload.")
+        new("forgetDevice", "Deletes the record of a device's last upload.")
         {
-            Description = "The table $devices lists them. A device that is still in use then takes a new id.",
+            Description = "The table $devices lists the devices. A device that is still in use then takes a new id.",
             Parameters =
             [
-                Parameter.InPath("device", Hex(DeviceRemoval.KeyLength), "The SHA-256 of its id: its key in $devices."),
+                Parameter.InPath(
+                    "device",
+                    Hex(DeviceRemoval.KeyLength),
+                    "The SHA-256 of the device's id, which is its key in $devices."
+                ),
                 .. RequestHeaders.OfWrites,
             ],
             Responses =

@@ -34,7 +34,10 @@ internal static class DocumentRequests
         name = new DocumentName(table, Encoding.UTF8.GetString(bytes ?? []));
         if (bytes is { Length: 0 or > DocumentLimits.Name } || name.Name.Contains('#', StringComparison.Ordinal))
         {
-            return Problem.Malformed("name", $"a document's name has 1 to {DocumentLimits.Name} bytes, and no #");
+            return Problem.Malformed(
+                "name",
+                $"a document's name must have 1 to {DocumentLimits.Name} bytes, and must not contain #"
+            );
         }
 
         return Keys.Check("name", bytes, mayBeEmpty: false);
@@ -47,12 +50,12 @@ internal static class DocumentRequests
     {
         var needed = table switch
         {
-            { IsBuiltIn: true } => "that was defined, and is not built in",
+            { IsBuiltIn: true } => "that is user-defined, not built in",
             { Definition.Leaderless: not null } => "with a leader",
             { Definition.IsFree: false } => "without columns",
-            { Definition.Key: not TableKey.Given } => "that does not make its keys",
+            { Definition.Key: not TableKey.Given } => "that does not generate its keys",
             { Definition: { Sites.IsEmpty: false, Conflicts: not ConflictRule.Newest } } =>
-                "whose rule for conflicts is newest",
+                "whose conflict rule is newest",
             _ => null,
         };
         if (needed is not null)

@@ -106,19 +106,19 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     [LoggerMessage(
         31,
         LogLevel.Warning,
-        "The document {Name} of {Table} had no rows, and an editor has stored its copy. If it is no new document but "
-            + "a deleted one, delete it again and leave the row 'removed'"
+        "The document {Name} of {Table} had no rows, and an editor has stored its copy. If this has brought back a "
+            + "deleted document, delete it again and leave the marker row 'removed'"
     )]
     private static partial void LogCopy(ILogger logger, string name, string table);
 
     [LoggerMessage(
         32,
         LogLevel.Warning,
-        "Folds drop the deleted content of documents in {Table}, the first of them {Name}. If the app reads old "
-            + "versions, give each document the row 'keep-versions'"
+        "Document compaction (folding) discards the deleted content of documents in {Table}, starting with {Name}. "
+            + "If the app reads old versions, give each document the row 'keep-versions'"
     )]
     private static partial void LogDroppedContent(ILogger logger, string table, string name);
 
-    [LoggerMessage(3, LogLevel.Error, "A document's room failed")]
+    [LoggerMessage(3, LogLevel.Error, "An open document (room) failed with an internal error")]
     private static partial void LogFailure(ILogger logger, Exception failure);
 }

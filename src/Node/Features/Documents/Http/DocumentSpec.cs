@@ -10,9 +10,9 @@ internal static class DocumentSpec
         new("openDocument", "Opens a Yjs document as a WebSocket, for y-websocket.")
         {
             Description =
-                "On HTTP/2 the method is CONNECT. A page offers the subprotocols raftcluster and bearer.TOKEN. "
-                + "To reject a request, the node accepts the handshake and closes the socket with 4000 "
-                + "plus the status.",
+                "On HTTP/2 the method is CONNECT. A browser offers the subprotocols raftcluster and bearer.TOKEN. To "
+                + "reject a request, the node accepts the handshake and closes the socket with 4000 plus the "
+                + "status.",
             Parameters =
             [
                 InPath("table", Text, "A table with a leader and without columns."),

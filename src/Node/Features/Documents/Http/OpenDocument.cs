@@ -77,7 +77,7 @@ internal static class OpenDocument
     private static Problem? CheckHandshake(Call call) =>
         call.IsSocket
             ? BrowserGuard.RejectSocket(call.Request, call.Api.Options.HttpHosts)
-            : Problem.Malformed("Upgrade", "a document is a WebSocket: open it with y-websocket");
+            : Problem.Malformed("Upgrade", "a document requires a WebSocket connection: open it with y-websocket");
 
     private static async ValueTask ServeAsync(Call call, DocumentName name, Editor editor, long term)
     {

@@ -13,7 +13,7 @@ internal static class DocumentSeries
 
     public static readonly SeriesDefinition DocumentFolds = _all.Counter(
         "raftcluster_document_folds_total",
-        "Number of folds, in which an editor's state replaced rows of a document."
+        "Number of document compactions (folds), in which an editor's full state replaced rows of a document."
     );
 
     public static readonly SeriesDefinition DocumentBadUpdates = _all.Counter(

@@ -136,7 +136,10 @@ internal static class UpdateMerge
     }
 
     private static DocumentUpdate WithOutline(byte[] update) =>
-        new(update, UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of a state is damaged"));
+        new(
+            update,
+            UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of the document's state is corrupt")
+        );
 
     /// <summary>
     /// Halves an item until its parts are short. Yjs joins all consecutively typed text into one item.

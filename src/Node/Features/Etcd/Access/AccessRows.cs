@@ -27,7 +27,7 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
     private static readonly EtcdStatus _tooNew = new(
         StatusCode.FailedPrecondition,
         "raftcluster: roles with key ranges and short passwords need state version 5, which all members must have: "
-            + "'raftctl status' shows them"
+            + "'raftctl status' shows their versions"
     );
 
     /// <summary>The right of a built-in role; null for any other name.</summary>

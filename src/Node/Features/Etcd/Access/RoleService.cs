@@ -28,12 +28,12 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 
     private static readonly EtcdStatus _builtIn = new(
         StatusCode.FailedPrecondition,
-        "raftcluster: this role is built in and can't be changed; 'role add' makes one that can"
+        "raftcluster: this role is built in and can't be changed; 'role add' creates a custom role"
     );
 
     private static readonly EtcdStatus _tooLong = new(
         StatusCode.InvalidArgument,
-        $"raftcluster: a role's name has at most {RoleRow.MaxNameLength} bytes, and its permissions at most "
+        $"raftcluster: a role's name may have at most {RoleRow.MaxNameLength} bytes, and its permissions at most "
             + $"{RoleRow.MaxRowLength >> 10} KiB"
     );
 

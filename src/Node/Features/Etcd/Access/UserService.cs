@@ -26,7 +26,8 @@ internal sealed class UserService(
 {
     private static readonly EtcdStatus _setByOption = new(
         StatusCode.FailedPrecondition,
-        "raftcluster: nodes require clients to authenticate when they are started with --admin-token-file"
+        "raftcluster: authentication can't be switched at runtime: it is enabled by starting the nodes with "
+            + "--admin-token-file"
     );
 
     private static readonly EtcdStatus _emptyPassword = new(
@@ -62,7 +63,7 @@ internal sealed class UserService(
         {
             return new EtcdStatus(
                 StatusCode.InvalidArgument,
-                $"raftcluster: '{request.Name}' is no name of a token: {TokenName.Form}"
+                $"raftcluster: '{request.Name}' is not a valid user (token) name: {TokenName.Form}"
             );
         }
 
@@ -203,7 +204,8 @@ internal sealed class UserService(
             return Rights.IsForNodes(user.Right) || roles.Length > RoleGrant.MaxPerToken
                 ? new EtcdStatus(
                     StatusCode.FailedPrecondition,
-                    $"raftcluster: a user has at most {RoleGrant.MaxPerToken} roles, and a site or replica has none"
+                    $"raftcluster: a user may have at most {RoleGrant.MaxPerToken} roles, and the token of a site or "
+                        + "replica may have none"
                 )
                 : RowEdit.Of(user with { Roles = roles });
         }
@@ -218,7 +220,7 @@ internal sealed class UserService(
         {
             return new EtcdStatus(
                 StatusCode.FailedPrecondition,
-                $"raftcluster: the token of a {Rights.Text(user.Right)} has no other role"
+                $"raftcluster: the token of a {Rights.Text(user.Right)} can't be granted another role"
             );
         }
 

@@ -38,7 +38,7 @@ internal sealed class EtcdLeaseService(
         {
             return new EtcdStatus(
                 StatusCode.InvalidArgument,
-                "raftcluster: a lease's ID is above 0, or 0 to be given one"
+                "raftcluster: a lease ID must be positive, or 0 to have the server choose one"
             );
         }
 
@@ -98,8 +98,8 @@ internal sealed class EtcdLeaseService(
         if (request.ID > 0)
         {
             var unsupported = EtcdStatus.Unsupported(
-                "raftcluster: a lease's ID can be chosen when all members run this version: "
-                    + "'raftctl status' shows them"
+                "raftcluster: a lease's ID can be chosen only when all members run this version: 'raftctl status' "
+                    + "shows their versions"
             );
             return ValueTask.FromResult<(Outcome?, EtcdStatus?)>((null, unsupported));
         }

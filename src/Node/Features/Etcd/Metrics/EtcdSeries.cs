@@ -82,7 +82,7 @@ internal static class EtcdSeries
     );
     public static readonly SeriesDefinition Syncs = Histogram(
         "etcd_disk_wal_fsync_duration_seconds",
-        "How long a sync of the log took.",
+        "Duration of fsyncs of the Raft log (WAL).",
         _disk
     );
     public static readonly SeriesDefinition Commits = Histogram(

@@ -168,8 +168,8 @@ internal sealed class KeyValueService(
     private static EtcdStatus ExplainLongKey(EtcdStatus rejection, int keyLength) =>
         rejection == EtcdStatus.NotCapable && keyLength > FieldLimits.MaximumKeyLength
             ? EtcdStatus.Unsupported(
-                $"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members "
-                    + $"run this version: 'raftctl status' shows them"
+                $"raftcluster: a key may have at most {FieldLimits.MaximumKeyLength} bytes until all members run this "
+                    + "version: 'raftctl status' shows their versions"
             )
             : rejection;
 

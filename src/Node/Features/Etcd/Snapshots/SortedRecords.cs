@@ -4,8 +4,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
-internal sealed class NoDiskSpaceException()
-    : Exception("the disk has no free space for the rows while they are sorted");
+internal sealed class NoDiskSpaceException() : Exception("the disk has too little free space to sort the rows");
 
 /// <summary>
 /// An external merge sort of records by number, for etcd snapshots. Records that do not fit in memory are written to a

@@ -23,7 +23,7 @@ internal sealed class MaintenanceService(
 )
 {
     private static readonly EtcdStatus _noActivation = EtcdStatus.Unsupported(
-        "raftcluster: only a low disk or a quota raises an alarm"
+        "raftcluster: alarms can't be activated manually; only low disk space or a quota raises an alarm"
     );
 
     private readonly Alarms _alarms = new(api, session);

@@ -145,7 +145,7 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     /// <summary>The request has not arrived, so its client may send it again.</summary>
     public static readonly EtcdStatus Stalled = new(
         StatusCode.DeadlineExceeded,
-        $"raftcluster: no more of the request came for {EtcdLimits.MaxSilence.TotalSeconds} s"
+        $"raftcluster: timed out after waiting {EtcdLimits.MaxSilence.TotalSeconds} s for the rest of the request"
     );
 
     /// <summary>
@@ -154,7 +154,8 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     /// </summary>
     public static readonly EtcdStatus ResponseLost = new(
         StatusCode.Unknown,
-        "raftcluster: the request was applied, but its response is lost: memory was short, or history was compacted"
+        "raftcluster: the request was applied, but its response is lost: the node was low on memory, or history was "
+            + "compacted"
     );
 
     /// <summary>

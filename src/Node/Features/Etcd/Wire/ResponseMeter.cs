@@ -127,9 +127,8 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         {
             return new EtcdStatus(
                 StatusCode.ResourceExhausted,
-                $"raftcluster: the response would have more than "
-                    + $"{ByteSize.Format(_largest / _memoryFactor)}, which is all that "
-                    + "this node's memory allows for one: ask for less at once"
+                $"raftcluster: the response would have more than {ByteSize.Format(_largest / _memoryFactor)}, which "
+                    + "is all that this node's memory allows for one response: request less data at once"
             );
         }
 

@@ -95,7 +95,7 @@ internal sealed class LeaderlessTables(LeaderlessNode node) : ILeaderlessTables
             : new Result.Rejected(
                 new Problem(
                     ProblemCode.DurabilityTimeout,
-                    "the table is dropped, but too few of its replicas know that yet"
+                    "the table was dropped, but too few of its replicas have confirmed the drop so far"
                 )
                 {
                     Outcome = ProblemOutcome.Applied,

@@ -104,8 +104,8 @@ internal static class OwnerForwarding
     private static Problem NoResponse(string owner) =>
         new(
             ProblemCode.CopiesTimeout,
-            $"no response came from {owner}, which holds the row, after the write was sent to it. Read the row "
-                + "before you write it again: that would be a new write"
+            $"no response came from {owner}, which holds the row, after the write was sent to it. Read the row before "
+                + "you write it again, because a retry counts as a new write"
         )
         {
             Outcome = ProblemOutcome.Unknown,

@@ -74,7 +74,7 @@ internal static class PlacementRequests
                 if (ClusterRequests.MemberOf(request.Node, id) is null)
                 {
                     return new Result.Rejected(
-                        new Problem(ProblemCode.NoSuchMember, $"{id} is no member; nothing was done")
+                        new Problem(ProblemCode.NoSuchMember, $"{id} is not a member; nothing was done")
                     );
                 }
 
@@ -123,7 +123,7 @@ internal static class PlacementRequests
                         await request.Node.Get<LeaderlessNode>().Admin.CompareAsync(table, request.Aborted)
                     )
                     : new Result.Rejected(
-                        new Problem(ProblemCode.NoLeader, "the leader could not commit the new owners: retry")
+                        new Problem(ProblemCode.NoLeader, "the leader could not commit the new partition owners: retry")
                         {
                             Retryable = true,
                         }
@@ -143,7 +143,7 @@ internal static class PlacementRequests
         if (!rest.IsEmpty || rows.Count == 0)
         {
             return request.RejectAsync(
-                Problem.Malformed("body", "the body is rows of a backup, as 'raftctl backup load' sends them")
+                Problem.Malformed("body", "the body must contain rows of a backup, as 'raftctl backup load' sends them")
             );
         }
 
@@ -162,7 +162,7 @@ internal static class PlacementRequests
                     : new Result.Rejected(
                         new Problem(
                             ProblemCode.TooFewCopies,
-                            "too few owners have accepted these rows: send them again"
+                            "too few replicas have accepted these rows: send them again"
                         )
                         {
                             Retryable = true,
@@ -187,9 +187,7 @@ internal static class PlacementRequests
 
         if (request.Node.Leaderless is null)
         {
-            return request.RejectAsync(
-                new Problem(ProblemCode.NotSupported, "this node serves no tables without a leader")
-            );
+            return request.RejectAsync(new Problem(ProblemCode.NotSupported, "this node serves no leaderless tables"));
         }
 
         return LeaderPath.RunAsync(
@@ -220,10 +218,8 @@ internal static class PlacementRequests
             { Definition.Leaderless.Partitions: > 0 } => null,
             _ => Problem.Malformed(
                 "table",
-                $"{name} is not placed: "
-                    + $"{(table.Definition.Leaderless is null ? "every member" : "every voter")} has all "
-                    + $"of its "
-                    + "rows. A placed table is made with {\"leaderless\":{\"n\":3}}"
+                $"{name} is not sharded: {(table.Definition.Leaderless is null ? "every member" : "every voter")} has "
+                    + "all of its rows. A sharded table is created with {\"leaderless\":{\"n\":3}}"
             ),
         };
 }

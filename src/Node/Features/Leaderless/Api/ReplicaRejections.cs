@@ -21,32 +21,30 @@ internal static class ReplicaRejections
     public static Problem Of(RowOutcome outcome) =>
         outcome switch
         {
-            RowOutcome.Absent absent => new Problem(ProblemCode.Absent, "there is no row of this key")
+            RowOutcome.Absent absent => new Problem(ProblemCode.Absent, "there is no row with this key")
             {
                 Context = absent.Context,
                 TombstoneRevision = absent.Revision,
             },
             RowOutcome.StaleContext => new Problem(
                 ProblemCode.PreconditionFailed,
-                "the table's columns have changed since the read, "
-                    + "or the row has changed and is too large for a context to "
-                    + "tell how; "
-                    + "nothing was done. Read the row again, or say what is to change with PATCH",
+                "the table's columns have changed since the read, or the row has changed and is too large for the "
+                    + "Raft-Resolve context to identify the changes; nothing was done. Read the row again, or send "
+                    + "only the changes with PATCH",
                 HeaderNames.Resolve
             ),
             RowOutcome.BehindContext => new Problem(
                 ProblemCode.TooFewCopies,
-                "the replicas that are reachable lack writes that the context shows; nothing was done. "
-                    + "Try another node, or read "
-                    + "the row again"
+                "the reachable replicas lack writes that the Raft-Resolve context refers to; nothing was done. Try "
+                    + "another node, or read the row again"
             )
             {
                 Retryable = true,
             },
             RowOutcome.RetryRejected { IsOvertaken: true } => new Problem(
                 ProblemCode.CopiesTimeout,
-                "the row was written after the first attempt began, so this one did nothing. That later write has "
-                    + "replaced whatever an earlier attempt wrote",
+                "the row was written after the first attempt began, so this retry was not applied. That later write "
+                    + "has replaced whatever an earlier attempt wrote",
                 HeaderNames.IdempotencyRepeat
             )
             {
@@ -54,8 +52,8 @@ internal static class ReplicaRejections
             },
             RowOutcome.Superseded => new Problem(
                 ProblemCode.CopiesTimeout,
-                "a retry under this Idempotency-Key has arrived before this attempt, which therefore did nothing. Read "
-                    + "the row, and give a new write a new key"
+                "a retry under this Idempotency-Key has arrived before this attempt, which therefore was not "
+                    + "applied. Read the row, and use a new Idempotency-Key for a new write"
             )
             {
                 Outcome = ProblemOutcome.Unknown,
@@ -63,38 +61,38 @@ internal static class ReplicaRejections
             // An operator has declared this node's disk lost (--accept-loss), and the node has come back with it.
             RowOutcome.DiskAbandoned => new Problem(
                 ProblemCode.TooFewCopies,
-                "the table has continued without this node's disk, whose rows are now set aside; "
-                    + "nothing was done. Retry"
+                "the table has continued without this node's disk (--accept-loss), so this node's rows are being "
+                    + "quarantined; nothing was done. Retry"
             )
             {
                 Retryable = true,
             },
             RowOutcome.RetryRejected => new Problem(
                 ProblemCode.CopiesTimeout,
-                "an earlier attempt may have been applied, "
-                    + "and a second one could count twice or undo a later write, so "
-                    + "this one did nothing. Read the row before you write it again"
+                "an earlier attempt may have been applied, and a second one could count twice or undo a later write, "
+                    + "so this retry was not applied. Read the row before you write it again"
             )
             {
                 Outcome = ProblemOutcome.Unknown,
             },
             RowOutcome.Unreadable => new Problem(
                 ProblemCode.Internal,
-                "the stored row can't be read. Retry with r=all, since another replica may be sound; a PUT or a DELETE "
-                    + "replaces it"
+                "the stored row can't be read. Retry with r=all, since another replica may be intact; a PUT or a "
+                    + "DELETE replaces it"
             ),
             RowOutcome.TooFewReplicas few => new Problem(
                 ProblemCode.TooFewCopies,
-                $"{few.Responded} of {few.Total} replicas respond and are complete, "
-                    + $"and {few.Needed} are needed; nothing was done. "
-                    + "Smaller numbers, w=1 and r=1, use the available replicas, with weaker guarantees"
+                $"{few.Responded} of {few.Total} replicas are reachable and have complete data, but {few.Needed} are "
+                    + "needed; nothing was done. Smaller quorums, such as w=1 and r=1, use the available replicas, "
+                    + "with weaker guarantees"
             )
             {
                 Retryable = true,
             },
             RowOutcome.Busy => new Problem(
                 ProblemCode.Overloaded,
-                "this node works on as many long rows as it can; nothing was done. Retry with fewer requests at once"
+                "this node has reached its limit of concurrent requests for large rows; nothing was done. Retry with "
+                    + "fewer requests at once"
             )
             {
                 Retryable = true,
@@ -108,27 +106,27 @@ internal static class ReplicaRejections
             },
             RowOutcome.Unconfirmed late => new Problem(
                 ProblemCode.CopiesTimeout,
-                $"the write is on {late.Acknowledged} of {late.Total} disks, "
-                    + $"and {late.Needed} were requested: it may reach the others later, or never. "
-                    + "Read the row before you write it again: that would be a new write"
+                $"the write is on {late.Acknowledged} of {late.Total} disks, but {late.Needed} were requested: it may "
+                    + "reach the others later, or never. Read the row before you write it again, because a retry "
+                    + "counts as a new write"
             )
             {
                 Outcome = ProblemOutcome.Unknown,
             },
             RowOutcome.ConflictOpen open => new Problem(
                 ProblemCode.ConflictOpen,
-                $"the row has {open.Open} versions whose writers did not know of each other; nothing was done. "
-                    + "GET it with conflicts=true, and send the context back as Raft-Resolve"
+                $"the row has {open.Open} conflicting versions from concurrent writes; nothing was done. GET it with "
+                    + "conflicts=true, and send the context back as Raft-Resolve"
             ),
             RowOutcome.TooManyVersions many => new Problem(
                 ProblemCode.TooManyVersions,
-                $"the row has {many.Max} versions side by side, and may have no more; nothing was done. "
-                    + "GET it with conflicts=true, and send the context back as Raft-Resolve"
+                $"the row has {many.Max} conflicting versions, which is the maximum; nothing was done. GET it with "
+                    + "conflicts=true, and send the context back as Raft-Resolve"
             ),
             RowOutcome.WrongContext => Problem.Malformed(
                 HeaderNames.Resolve,
-                "Raft-Resolve holds no context of this row: "
-                    + "send back the context from the response to its GET; nothing was done"
+                "Raft-Resolve is not a valid context for this row: send back the context from the response to its "
+                    + "GET; nothing was done"
             ),
             RowOutcome.QuorumTooLarge beyond => Problem.Malformed(
                 beyond.Option,
@@ -136,12 +134,13 @@ internal static class ReplicaRejections
             ),
             RowOutcome.WrongReplicaCount other => Problem.Malformed(
                 "n",
-                $"n is {other.Total}: the table has that many replicas, where later requests look for a row. "
-                    + "Choose with w and r how many a request waits for; nothing was done"
+                $"n must be {other.Total}, the table's number of replicas, and can't be changed for one request. Use "
+                    + "w and r to choose how many replicas a request waits for; nothing was done"
             ),
             RowOutcome.FormerHistory => new Problem(
                 ProblemCode.TooFewCopies,
-                "this node has yet to sort out its replicas from before a recovery; nothing was done. Retry"
+                "this node has not finished checking its leaderless replicas after a cluster recovery; nothing was "
+                    + "done. Retry"
             )
             {
                 Retryable = true,
@@ -151,49 +150,48 @@ internal static class ReplicaRejections
             // At the stand-ins' limit (the next case), an owner still can.
             RowOutcome.TooManyWriters { Max: ReplicaRecord.MaxOrigins } many => new Problem(
                 ProblemCode.TooLarge,
-                $"the row was written through {many.Max} disks and stand-ins, and has no slot for another; nothing was "
-                    + "done. Delete it, and write it again after two times --compare-every, or use another key",
+                $"the row was written through {many.Max} disks and stand-ins, which is the maximum number of writers "
+                    + "that a row can track; nothing was done. Delete it, and write it again after twice the "
+                    + "--compare-every interval, or use another key",
                 "key"
             ),
             RowOutcome.TooManyWriters => new Problem(
                 ProblemCode.TooFewCopies,
-                "no owner of the row responds, and the row has no slot for writes through more stand-ins; "
-                    + "nothing was done"
+                "no replica of the row responds, and the row has reached its limit of writes through fallback nodes "
+                    + "(stand-ins); nothing was done"
             )
             {
                 Retryable = true,
             },
             RowOutcome.NotLoaded => new Problem(
                 ProblemCode.TooFewCopies,
-                "the restore left this table's rows out; nothing was done. Run 'raftctl backup load FILE' first"
+                "this table's rows have not been loaded since the restore; nothing was done. Run 'raftctl backup "
+                    + "load FILE' first"
             ),
             RowOutcome.TooManyItems many => new Problem(
                 ProblemCode.TooLarge,
-                $"the sets and maps of a row may have {many.Max} elements and members together with this "
-                    + $"node's memory; "
-                    + $"nothing was done. "
-                    + "Spread them over more rows, or give the nodes more memory",
+                $"the sets and maps of a row may have at most {many.Max} entries in total with this node's memory; "
+                    + "nothing was done. Spread them over more rows, or give the nodes more memory",
                 "body"
             ),
             RowOutcome.PathMismatch => new Problem(ProblemCode.Conflict, StateMachine.Json.PathPatch.Mismatch),
             RowOutcome.SumTooLong => new Problem(
                 ProblemCode.Conflict,
-                "a sum would have more than 1,000 digits before the point; nothing was done"
+                "a sum would have more than 1,000 digits before the decimal point; nothing was done"
             ),
             RowOutcome.TooLarge => new Problem(
                 ProblemCode.TooLarge,
-                $"all versions of a row together may have {ReplicaRecord.MaxBytes} bytes, "
-                    + $"and a merged row {ReplicaRecord.MaxColumns} columns with names of "
-                    + $"{ReplicaRecord.MaxColumnNameLength} characters, and no more than --max-value; "
-                    + $"nothing was done. "
-                    + "Resolve the row's conflict, or spread it over more rows",
+                $"the row is too large: all its versions together may have at most {ReplicaRecord.MaxBytes} bytes, "
+                    + $"and a merged row at most {ReplicaRecord.MaxColumns} columns with names of up to "
+                    + $"{ReplicaRecord.MaxColumnNameLength} characters, and no more than --max-value; nothing was "
+                    + "done. Resolve the row's conflict, or spread it over more rows",
                 "body"
             ),
             RowOutcome.Corrupt(var why) => new Problem(ProblemCode.TooFewCopies, why),
             RowOutcome.DiskLow => new Problem(
                 ProblemCode.DiskFull,
-                "this node's disk is below its reserve (--disk-reserve); nothing was done. "
-                    + "Try another node, give the disk more space, or delete rows"
+                "this node's free disk space is below the reserve (--disk-reserve); nothing was done. Try another "
+                    + "node, give the disk more space, or delete rows"
             )
             {
                 Retryable = true,
@@ -207,8 +205,8 @@ internal static class ReplicaRejections
     public static Problem RetryWithGeneratedKey() =>
         new(
             ProblemCode.CopiesTimeout,
-            "an earlier attempt may have made a row, and a second one would make another, so this one did nothing. "
-                + "PUT the row under a key of your own, which can be retried"
+            "an earlier attempt may have created a row, and a second one would create another, so this retry was not "
+                + "applied. PUT the row under a key of your own, which can be retried"
         )
         {
             Outcome = ProblemOutcome.Unknown,
@@ -218,7 +216,7 @@ internal static class ReplicaRejections
     /// The error for a retry that finds no row. No outcome is stored, so it is unknown what the earlier attempt found.
     /// </summary>
     public static Problem AbsentAfterAttempt() =>
-        new(ProblemCode.Absent, "there is no row of this key now, but an earlier attempt may have found one")
+        new(ProblemCode.Absent, "there is no row with this key now, but an earlier attempt may have found one")
         {
             Outcome = ProblemOutcome.Unknown,
         };
@@ -236,9 +234,8 @@ internal static class ReplicaRejections
     public static Problem NoTtl(Table table) =>
         Problem.Malformed(
             "ttl",
-            $"a PATCH without changes moves the row's expiry, and {table.Name} has no default: state it, "
-                + $"as in ttl=30m; "
-                + $"nothing was done"
+            $"a PATCH without changes renews the row's TTL, but {table.Name} has no default TTL: specify one, as in "
+                + "ttl=30m; nothing was done"
         );
 
     /// <summary>Rejects a context that comes with a patch; null when there is none.</summary>
@@ -247,6 +244,6 @@ internal static class ReplicaRejections
             ? null
             : Problem.Malformed(
                 HeaderNames.Resolve,
-                "Raft-Resolve goes with PUT and DELETE: a patch says by itself what it changes; nothing was done"
+                "Raft-Resolve is allowed only with PUT and DELETE, not with PATCH; nothing was done"
             );
 }

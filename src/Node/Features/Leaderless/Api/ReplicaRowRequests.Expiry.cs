@@ -85,8 +85,8 @@ internal static partial class ReplicaRowRequests
             _ => new Result.Rejected(
                 new Problem(
                     ProblemCode.NoLeader,
-                    $"the first move of an expiry needs a leader, which raises the state version to "
-                        + $"{EntryFormats.OfMovedExpiry}; nothing was done"
+                    "the first TTL renewal in a leaderless table needs a leader to raise the cluster's state version "
+                        + $"to {EntryFormats.OfMovedExpiry}, and none responded; nothing was done"
                 )
                 {
                     Retryable = true,

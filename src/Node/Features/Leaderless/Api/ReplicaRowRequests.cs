@@ -267,10 +267,8 @@ internal static partial class ReplicaRowRequests
             ? null
             : Problem.Malformed(
                 HeaderNames.IdempotencyKey,
-                "a table without a leader keeps no idempotency keys, "
-                    + "so a change of a sum or a removal by index that is sent again would count "
-                    + "twice; nothing was done. "
-                    + "Leave the key out, and send the request once"
+                "a leaderless table keeps no idempotency keys, so a change of a sum or a removal by index that is "
+                    + "sent again would count twice; nothing was done. Leave the key out, and send the request once"
             );
 
     // Attempt identifies this attempt by the write's idempotency key, so that it does nothing once the client has

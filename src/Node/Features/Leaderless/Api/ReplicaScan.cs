@@ -176,7 +176,7 @@ internal sealed class ReplicaScan(
         }
 
         return request.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
+            ? Problem.Malformed(header, $"{header} applies only to a single row; a range has no entity tag")
             : null;
     }
 

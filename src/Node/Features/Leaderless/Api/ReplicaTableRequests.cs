@@ -83,7 +83,7 @@ internal static class ReplicaTableRequests
     private static Problem HasLeader(string name) =>
         Problem.Malformed(
             "table",
-            $"{name} has a leader, whose log makes all replicas the same: "
-                + "only tables without one have replicas that can differ"
+            $"{name} has a leader, so the Raft log keeps its replicas identical: this request applies only to "
+                + "leaderless tables"
         );
 }

@@ -70,7 +70,8 @@ internal static class ReplicaTransaction
         {
             if (input.Then[index].Lease.TtlMs > 0)
             {
-                const string Detail = "is for a table with a leader: give this table a default ttl";
+                const string Detail =
+                    "is allowed in a transaction only for a table with a leader: give this table a default ttl instead";
                 return new ValidationError("ttl", Detail).In(input.Then[index].Path);
             }
 

@@ -40,15 +40,12 @@ internal static class RequestedQuorums
 
         if (replicas?.W is not null)
         {
-            return Problem.Malformed("w", "w is how many disks must have a write; for a read, use r");
+            return Problem.Malformed("w", "w (the write quorum) applies only to writes; for a read, use r");
         }
 
         if (replicas?.Resolve is not null)
         {
-            return Problem.Malformed(
-                HeaderNames.Resolve,
-                "Raft-Resolve goes with a write, which replaces what its context shows"
-            );
+            return Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve applies only to writes");
         }
 
         return null;
@@ -94,13 +91,14 @@ internal static class RequestedQuorums
         {
             return Problem.Malformed(
                 HeaderNames.Durability,
-                "this table has no leader: w=1 responds when one disk has the write; nothing was done"
+                "Raft-Durability: leader does not apply to a leaderless table: use w=1 to get a response as soon as "
+                    + "one replica has the write; nothing was done"
             );
         }
 
         if (replicas?.R is not null)
         {
-            return Problem.Malformed("r", "r is how many replicas must respond to a read; for a write, use w");
+            return Problem.Malformed("r", "r (the read quorum) applies only to reads; for a write, use w");
         }
 
         // The leader tells from the table's definition whether a dead voter may have the last copy of a row.
@@ -144,8 +142,7 @@ internal static class RequestedQuorums
     private static Problem ConditionNotSupported(string header) =>
         Problem.Malformed(
             header,
-            $"{header} can't hold in a table without a leader, where two writes may happen at once: "
-                + $"use a table with a leader for it, "
-                + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done"
+            $"{header} can't be enforced in a leaderless table, where two writes may happen at once: use a table with "
+                + "a leader, or \"conflicts\":\"record\" and Raft-Resolve; nothing was done"
         );
 }

@@ -41,7 +41,7 @@ internal static class RowSteps
         {
             return new ValidationError(
                 "",
-                $"has {json.GetArrayLength()} steps: " + $"a list has 1 to {Transaction.MaximumOperations}"
+                $"has {json.GetArrayLength()} steps, but must have 1 to {Transaction.MaximumOperations}"
             );
         }
 
@@ -72,14 +72,17 @@ internal static class RowSteps
         {
             return new ValidationError(
                 "column",
-                $"'{step.Column}' is no column with \"merge\":\"{rule.Name()}\", so two writers could undo each "
-                    + $"other's changes"
+                $"'{step.Column}' is not a column with \"merge\":\"{rule.Name()}\", so two writers could undo each "
+                    + "other's changes"
             );
         }
 
         return rule != ColumnRule.Sum || SumParts.IsWithinLimits(step.Json.Span)
             ? null
-            : new ValidationError("by", "is a number with at most 1,000 digits before and after the point");
+            : new ValidationError(
+                "by",
+                "must be a number with at most 1,000 digits before and after the decimal point"
+            );
     }
 
     /// <summary>
@@ -138,7 +141,7 @@ internal static class RowSteps
             return reader.Fault
                 ?? new ValidationError(
                     "op",
-                    "is one of "
+                    "must be one of "
                         + string.Join(", ", LeaderlessDefinition.StepNames)
                         + NearestName.Hint(name ?? "", LeaderlessDefinition.StepNames)
                 );

@@ -106,7 +106,9 @@ internal sealed class ReplicaBackup : IReplicaRows
         // A folder from before a recovery or a restore is unusable until it is known which of its tables remain.
         if (services.Gossip.FormerHistory is not null)
         {
-            throw new IOException($"{services.Options.Node} has yet to sort out its replicas from before a recovery");
+            throw new IOException(
+                $"{services.Options.Node} has not finished checking its leaderless replicas after a cluster recovery"
+            );
         }
 
         var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
@@ -184,9 +186,9 @@ internal sealed class ReplicaBackup : IReplicaRows
                 if (file.Position + page.Length > BytesAllowedOnLowDisk && _services.Options.IsDiskLow())
                 {
                     throw new IOException(
-                        $"the disk of {_services.Options.Node} has no space to gather the tables without a leader in a "
-                            + "file: request format 3, which needs none, with the newest raftctl or with 'Accept: "
-                            + "application/vnd.raftcluster.backup; format=3'"
+                        $"the disk of {_services.Options.Node} has no space to gather the leaderless tables in a "
+                            + "file: request format 3, which needs no temporary file, with the newest raftctl or "
+                            + "with 'Accept: application/vnd.raftcluster.backup; format=3'"
                     );
                 }
 
@@ -344,7 +346,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         if (_services.Layouts.Of(table.Created) is { IsLoading: true } && !TryAcceptIncomplete(table))
         {
             throw new IOException(
-                $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first"
+                $"the rows of {table.Name} have not been loaded since the restore: run 'raftctl backup load' first"
             );
         }
 
@@ -364,7 +366,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         if (_services.Tables.IsDropped(table.Created))
         {
-            throw new IOException($"{table.Name} was dropped while the backup was made: make it again");
+            throw new IOException($"{table.Name} was dropped during the backup: run the backup again");
         }
     }
 

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </summary>
 internal static class ReplicaFrames
 {
-    private const string WrongChecksum = "a frame between replicas has a wrong checksum";
+    private const string WrongChecksum = "a message between replicas has a wrong checksum";
 
     /// <summary>A response is <c>kind:u8, completeness:u8, length:i32, record</c>.</summary>
     private const int MinResponseLength = sizeof(byte) + sizeof(byte) + sizeof(int);
@@ -88,7 +88,7 @@ internal static class ReplicaFrames
         var responses = new ReplicaResponse[reader.Count(minItemBytes: MinResponseLength)];
         if (responses.Length != count)
         {
-            throw new InvalidDataException($"{responses.Length} responses to {count} requests");
+            throw new InvalidDataException($"a replica sent {responses.Length} responses to {count} requests");
         }
 
         for (var at = 0; at < responses.Length; at++)

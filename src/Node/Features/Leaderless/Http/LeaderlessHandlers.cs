@@ -67,7 +67,10 @@ internal sealed class LeaderlessHandlers : ILeaderlessHandlers
         bool IsAllowed(string name) => name is "zone" or "weight" || (name == "id" && fields[name] == id);
         if (fields.Keys.FirstOrDefault(name => !IsAllowed(name)) is { } other)
         {
-            return Problem.Malformed(other, $"{other} can't change together with zone and weight: send two requests");
+            return Problem.Malformed(
+                other,
+                $"{other} can't be changed together with zone and weight: send two requests"
+            );
         }
 
         if (MemberInput.ReadNumber(fields, "weight", MemberPlacement.MaxWeight, out weight) is { } badWeight)

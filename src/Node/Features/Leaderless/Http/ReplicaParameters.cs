@@ -15,7 +15,7 @@ internal static class ReplicaParameters
         milliseconds = ttl is null ? null : RowTtl.Read(ttl);
         return ttl is null || milliseconds is not null
             ? null
-            : Problem.Malformed("ttl", $"ttl is {RowTtl.Form}, not '{ttl}'");
+            : Problem.Malformed("ttl", $"ttl must be {RowTtl.Form}, not '{ttl}'");
     }
 
     /// <summary>Rejects a put that names a lease; null when it names none.</summary>
@@ -24,7 +24,8 @@ internal static class ReplicaParameters
             ? null
             : Problem.Malformed(
                 "lease",
-                "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m"
+                "lease applies only to tables with a leader; to make a row of a leaderless table expire, use ttl, as "
+                    + "in ttl=30m"
             );
 
     /// <summary>

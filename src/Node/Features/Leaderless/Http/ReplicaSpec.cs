@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 internal static class ReplicaSpec
 {
     public static EndpointSpec Get() =>
-        new("getTableCopies", "Returns what each node has of a table without a leader.")
+        new("getTableCopies", "Returns the state of each node's replica of a leaderless table.")
         {
             Parameters = [CommonSpec.TableName, .. RequestHeaders.OfNode],
             Responses = [new(200, "The replicas.", Body.Json(ReplicaResponseJson.Default.CopiesBody))],
@@ -28,16 +28,20 @@ internal static class ReplicaSpec
                 InQuery(
                     "accept-loss",
                     Bool,
-                    "Declares the replicas that respond complete afterwards, when a majority of the disks was lost."
+                    "After the comparison, marks the reachable replicas as complete, and accepts the loss of writes "
+                        + "that they lack. Use it when a majority of the disks was lost."
                 ),
                 .. RequestHeaders.OfNode,
             ],
-            Responses = [new(200, "The outcome.", Body.Json(ReplicaResponseJson.Default.ComparedBody))],
+            Responses =
+            [
+                new(200, "The result of the comparison.", Body.Json(ReplicaResponseJson.Default.ComparedBody)),
+            ],
             Problems = [TableAbsent, NotCaughtUp],
         };
 
     public static EndpointSpec GetPlacement() =>
-        new("getTablePlacement", "Returns where the partitions of a placed table are.")
+        new("getTablePlacement", "Returns where the partitions of a sharded table are.")
         {
             Parameters =
             [
@@ -45,12 +49,19 @@ internal static class ReplicaSpec
                 InQuery("layout", Bool, "Lists the owners of each partition."),
                 .. RequestHeaders.OfNode,
             ],
-            Responses = [new(200, "The placement.", Body.Json(ReplicaResponseJson.Default.PlacementBody))],
+            Responses =
+            [
+                new(
+                    200,
+                    "The assignment of partitions to members.",
+                    Body.Json(ReplicaResponseJson.Default.PlacementBody)
+                ),
+            ],
             Problems = [TableAbsent, NotCaughtUp],
         };
 
     public static EndpointSpec GetHolders() =>
-        new("getRowHolders", "Returns which members hold a key of a placed table.")
+        new("getRowHolders", "Returns which members hold a key of a sharded table.")
         {
             Parameters =
             [
@@ -58,12 +69,15 @@ internal static class ReplicaSpec
                 InPath("key", Text, "A key, whether it has a row or not."),
                 .. RequestHeaders.OfNode,
             ],
-            Responses = [new(200, "The owners.", Body.Json(ReplicaResponseJson.Default.HoldersBody))],
+            Responses =
+            [
+                new(200, "The members that store the key.", Body.Json(ReplicaResponseJson.Default.HoldersBody)),
+            ],
             Problems = [TableAbsent, NotCaughtUp],
         };
 
     public static EndpointSpec Load() =>
-        new("loadRows", "Merges rows of a backup into the placed tables that wait for them.")
+        new("loadRows", "Loads rows from a backup into the sharded tables that were restored without their rows.")
         {
             Description =
                 "raftctl backup load sends these requests, after a restore with --rows-later. Each can be retried.",
@@ -71,7 +85,11 @@ internal static class ReplicaSpec
             Body = Body.Of(Text, "application/octet-stream"),
             Responses =
             [
-                new(200, "A majority of each row's owners has it.", Body.Json(ReplicaResponseJson.Default.LoadedBody)),
+                new(
+                    200,
+                    "Each row is stored on a majority of its replicas.",
+                    Body.Json(ReplicaResponseJson.Default.LoadedBody)
+                ),
             ],
             Problems = [TooFewCopies, NotSupported],
         };
@@ -79,7 +97,8 @@ internal static class ReplicaSpec
     public static EndpointSpec Pause() =>
         new("pauseMoves", "Pauses or resumes the moves of partitions.")
         {
-            Description = "Running moves still finish. Resuming also ends the wait after a recovery.",
+            Description =
+                "Running moves still finish. Resuming also restarts the moves that a cluster recovery has paused.",
             Parameters = RequestHeaders.OfLeader,
             Body = Body.Json(ObjectOf(Required("paused", Bool)).Closed()),
             Responses = [new(200, "The new setting.", Body.Json(ReplicaResponseJson.Default.PausedBody))],

@@ -159,43 +159,49 @@ internal sealed record PlacementBody(
     string Table,
     [Described("How many replicas a row should have.")] int N,
     int Partitions,
-    [Described("Whether nothing moves, and nothing is left to move.")] bool Settled,
-    [Described("The partitions that move now.")] int Moving,
-    [Described("The partitions that should move, and have not begun to.")] int Waiting,
+    [Described("Whether rebalancing is complete: no partition is moving or waiting to move.")] bool Settled,
+    [Described("The partitions that are being moved.")] int Moving,
+    [Described("The partitions that are waiting to be moved.")] int Waiting,
     [Described("The partitions with an owner whose disk is lost or whose member is removed.")] int Degraded,
-    [Described("Whether moves are paused.")] bool Paused,
+    [Described("Whether partition moves are paused.")] bool Paused,
     ShareBody[] Members,
-    [Described("What an operator should know, each with its cause.")] string[] Warnings,
-    [Described("The members that hold up moves or a removal: they do not respond, or their disks are low.")]
+    [Described("Warnings for the operator, each with its cause.")] string[] Warnings,
+    [Described(
+        "The members that block partition moves or a member's removal, because they do not respond or are low on "
+            + "disk space."
+    )]
         string[] WaitsFor,
-    [Described("Each partition, if layout=true requests that.")] PartitionBody[]? Layout
+    [Described("The owners of each partition; only with layout=true.")] PartitionBody[]? Layout
 );
 
 internal sealed record ShareBody(
     string Node,
     string Zone,
     int Weight,
-    [Described("The partitions that it holds.")] int Partitions,
-    [Described("The partitions that it is being filled with.")] int Incoming
+    [Described("The partitions that the member holds.")] int Partitions,
+    [Described("The partitions that are being copied to the member.")] int Incoming
 );
 
 internal sealed record PartitionBody(
     int Partition,
     string[] Holders,
-    [Described("The owners after its move; empty when it does not move.")] string[] Next
+    [Described("The members that will own the partition after its move; empty if it is not moving.")] string[] Next
 );
 
 [Described(Name = "RowHolders")]
 internal sealed record HoldersBody(
     int Partition,
-    [Described("Rises when the partition's owners change.")] long Step,
+    [Described("A counter that increases when the partition's owners change.")] long Step,
     string[] Holders,
-    [Described("The owners after its move; empty when it does not move.")] string[] Next,
-    [Described("The members that take sloppy writes for absent owners, in their order.")] string[] StandIns
+    [Described("The members that will own the partition after its move; empty if it is not moving.")] string[] Next,
+    [Described("The fallback members that accept sloppy-quorum writes for unreachable owners, in order of preference.")]
+        string[] StandIns
 );
 
 [Described(Name = "LoadedRows")]
-internal sealed record LoadedBody([Described("How many rows belonged to tables that await a load.")] int Loaded);
+internal sealed record LoadedBody(
+    [Described("How many rows belonged to tables that are waiting for their rows after a restore.")] int Loaded
+);
 
 [Described(Name = "Moves")]
 internal sealed record PausedBody([Described("Whether moves of partitions are paused.")] bool Paused);

@@ -86,15 +86,18 @@ internal sealed record CopyBody(
     string Node,
     [Described("Whether the node responded.")] bool Answers,
     long? Rows,
-    [Described("Rows that it remembers as removed.")] long? Deleted,
+    [Described("The number of tombstones (deleted rows) in the replica.")] long? Deleted,
     [Described(
-        "Whether it has all that it ever acknowledged. "
-            + "Otherwise it serves no reads until the other replicas have filled it."
+        "Whether the replica has every write that it ever acknowledged. Otherwise it serves no reads until the other "
+            + "replicas have filled it."
     )]
         bool? Complete,
     [Described("Equal replicas have the same hash.")] string? Hash,
-    [Described("Rows that the responding node has yet to deliver to it.")] long Waiting,
-    [Described("Of a placed table: its records of partitions that it does not hold. It brings them to their owners.")]
+    [Described("Rows that the responding node has yet to deliver to this replica.")] long Waiting,
+    [Described(
+        "For a sharded table: the node's hinted rows, which belong to partitions that it does not own. It delivers "
+            + "them to their owners."
+    )]
         long? Strays
 );
 
@@ -105,6 +108,6 @@ internal sealed record ComparisonBody(
     string Node,
     [Described("Whether the comparison was completed.")] bool Whole,
     long Rows,
-    [Described("Rows that the node which responds lacked, or had older.")] long Fetched,
-    [Described("Rows that the other lacked, or had older.")] long Sent
+    [Described("Rows that were missing or outdated on the responding node.")] long Fetched,
+    [Described("Rows that were missing or outdated on the other node.")] long Sent
 );

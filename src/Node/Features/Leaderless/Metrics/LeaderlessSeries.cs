@@ -6,14 +6,11 @@ internal static class LeaderlessSeries
 {
     private static readonly SeriesList _all = [];
 
-    public static readonly SeriesDefinition Tables = _all.Gauge(
-        "raftcluster_leaderless_tables",
-        "Tables without a leader."
-    );
+    public static readonly SeriesDefinition Tables = _all.Gauge("raftcluster_leaderless_tables", "Leaderless tables.");
     public static readonly SeriesDefinition LeaderlessIncomplete = _all.Gauge(
         "raftcluster_leaderless_incomplete_tables",
-        "Tables without a leader whose local replica lacks rows that it acknowledged. Such a replica serves "
-            + "no reads while the others refill it."
+        "Leaderless tables whose local replica lacks rows that it acknowledged. Such a replica serves no reads while "
+            + "the others refill it."
     );
     public static readonly SeriesDefinition LeaderlessWaiting = _all.Gauge(
         "raftcluster_leaderless_waiting_rows",
@@ -23,14 +20,14 @@ internal static class LeaderlessSeries
     );
     public static readonly SeriesDefinition LeaderlessRepairs = _all.Counter(
         "raftcluster_leaderless_repairs_total",
-        "Rows of tables without a leader that were sent to replicas that lacked them, by cause of the repair.",
+        "Rows of leaderless tables that were sent to replicas that lacked them, by cause of the repair.",
         maxLabelSets: 3,
         "cause"
     );
     public static readonly SeriesDefinition LeaderlessRequests = _all.Counter(
         "raftcluster_leaderless_requests_total",
-        "Requests for a row of a table without a leader, by result: done, sloppy (on fewer disks than w), "
-            + "too-few-copies, unknown or refused.",
+        "Requests for a row of a leaderless table, by result: done, sloppy (on fewer disks than w), too-few-copies, "
+            + "unknown or refused.",
         maxLabelSets: 5,
         "result"
     );
@@ -49,7 +46,7 @@ internal static class LeaderlessSeries
     );
     public static readonly SeriesDefinition LeaderlessTombstones = _all.Gauge(
         "raftcluster_leaderless_tombstones",
-        "Deleted and expired rows that the last sweep left in the node's replica."
+        "Tombstones of deleted and expired rows that the last garbage collection left in the node's replica."
     );
     public static readonly SeriesDefinition LeaderlessUnreadable = _all.Counter(
         "raftcluster_leaderless_unreadable_total",
@@ -58,7 +55,7 @@ internal static class LeaderlessSeries
     );
     public static readonly SeriesDefinition LeaderlessLostFiles = _all.Gauge(
         "raftcluster_leaderless_lost_files",
-        "Files that the node has set aside in its data folder, with acknowledged rows that are in no table."
+        "Files that the node has quarantined in its data directory, with acknowledged rows that are in no table."
     );
     public static readonly SeriesDefinition LeaderlessForgotten = _all.Counter(
         "raftcluster_leaderless_forgotten_total",
@@ -68,7 +65,7 @@ internal static class LeaderlessSeries
     // Placed tables.
     public static readonly SeriesDefinition PlacementPartitions = _all.Gauge(
         "raftcluster_placement_partitions",
-        "Partitions of placed tables that the node owns."
+        "Partitions of sharded tables that the node owns."
     );
     public static readonly SeriesDefinition PlacementMoving = _all.Gauge(
         "raftcluster_placement_moving_partitions",
@@ -88,7 +85,7 @@ internal static class LeaderlessSeries
     );
     public static readonly SeriesDefinition PlacementStandIns = _all.Counter(
         "raftcluster_placement_stand_in_writes_total",
-        "Replicas on stand-ins that counted for the node's sloppy writes."
+        "Writes to fallback nodes (stand-ins) that counted toward the quorums of the node's sloppy writes."
     );
 
     public static IReadOnlyList<SeriesDefinition> All => _all;

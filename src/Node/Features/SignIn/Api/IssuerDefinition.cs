@@ -70,7 +70,7 @@ internal sealed record IssuerDefinition(
         var reader = new ObjectReader(json);
         if (reader.Kind("audience") == JsonValueKind.Array)
         {
-            reader.Fail("audience", "is a list: give it one audience, and put the others into otherAudiences");
+            reader.Fail("audience", "must not be a list: specify one audience, and put the others into otherAudiences");
         }
 
         definition = new(
@@ -94,7 +94,7 @@ internal sealed record IssuerDefinition(
         {
             reader.Fail(
                 definition.Ca is null ? "keysUrl" : "ca",
-                "is for fetching keys, so it can't stand beside keys"
+                "is only used to fetch keys, so it can't be combined with keys"
             );
         }
 
@@ -167,7 +167,9 @@ internal sealed record IssuerDefinition(
     private static ValidationError? ParseClaim(JsonElement json, out ClaimPointer claim)
     {
         claim = (json.ValueKind == JsonValueKind.String ? ClaimPointer.Parse(json.GetString()!) : null)!;
-        return claim is null ? new ValidationError("", $"names no claim: a claim is {ClaimPointer.Form}") : null;
+        return claim is null
+            ? new ValidationError("", $"is not a valid claim name: expected {ClaimPointer.Form}")
+            : null;
     }
 
     private static ValidationError? ParseSubjectLimits(JsonElement json, out Dictionary<string, CallerLimits> limits)
@@ -175,7 +177,10 @@ internal sealed record IssuerDefinition(
         limits = new(StringComparer.Ordinal);
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() > MaxLimitedSubjects)
         {
-            return new ValidationError("", $"is not an object of at most {MaxLimitedSubjects} subjects and limits");
+            return new ValidationError(
+                "",
+                $"must be an object that maps at most {MaxLimitedSubjects} subjects to their limits"
+            );
         }
 
         foreach (var subject in json.EnumerateObject())

@@ -165,7 +165,7 @@ internal sealed class IssuerKeys(
 
         return await RefreshThrottledAsync(name) && issuers.Current.Named(name) is { } issuer
             ? Found(issuer)
-            : Unavailable("the last attempt failed, or was made just now");
+            : Unavailable("the last attempt to fetch the keys failed, or was too recent to repeat");
     }
 
     private void ForgetAttemptsAfterTheirPause()
@@ -215,7 +215,7 @@ internal sealed class IssuerKeys(
     private static IssuerFound Found(Issuer issuer) => new(issuer.Revision, issuer);
 
     private static Result.Rejected Unavailable(string reason) =>
-        new(new Problem(ProblemCode.IssuerUnavailable, $"{reason}; the known keys stay") { Retryable = true });
+        new(new Problem(ProblemCode.IssuerUnavailable, $"{reason}; the known keys stay in use") { Retryable = true });
 
     private sealed record Attempt(long Started, TimeSpan Pause, Task<bool> Result);
 }

@@ -44,14 +44,17 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
         if (role is null || !Roles.Contains(role))
         {
             var roles = $"one of {string.Join(", ", Roles)}";
-            reader.Fail("role", role is null ? $"is missing: {roles}" : $"is {roles}, not '{role}'");
+            reader.Fail("role", role is null ? $"is missing: it must be {roles}" : $"must be {roles}, not '{role}'");
         }
 
         var right = Rights.Read(role) ?? Right.None;
         var on = reader.List<ScopeTemplate>("on", min: 1, MaxTemplates, ParseTemplate);
         if (!on.IsEmpty && right is not (Right.Read or Right.Write))
         {
-            reader.Fail("on", $"limits a rule to rows, and the role {role} is not about rows alone");
+            reader.Fail(
+                "on",
+                $"is allowed only with the roles read and write: the role {role} can't be limited to rows"
+            );
         }
 
         var when = reader.Parse<ImmutableArray<ClaimCondition>>("when", ParseConditions, []);
@@ -67,7 +70,10 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
         };
         if ((rule.MaxBytes is not null || rule.AllowsLeases) && (right != Right.Write || on.IsEmpty))
         {
-            reader.Fail(rule.AllowsLeases ? "leases" : "maxBytes", "is for a rule with the role write and with on");
+            reader.Fail(
+                rule.AllowsLeases ? "leases" : "maxBytes",
+                "is allowed only in a rule that has the role write and the field on"
+            );
         }
 
         reader.End();
@@ -101,7 +107,7 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
                 is not { } claim
             )
             {
-                return new ValidationError(path, $"names no claim: a claim is {ClaimPointer.Form}");
+                return new ValidationError(path, $"is not a valid claim name: expected {ClaimPointer.Form}");
             }
 
             if (member.Value.ValueKind is JsonValueKind.Object or JsonValueKind.Array or JsonValueKind.Null)
@@ -114,7 +120,7 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
 
             if (isWord && (json.Text(member.Name) is not { Length: > 0 } word || word.Any(char.IsWhiteSpace)))
             {
-                return new ValidationError(path, "is not one word");
+                return new ValidationError(path, "must be a single word");
             }
 
             conditions = conditions.Add(new(claim, member.Value, isWord));

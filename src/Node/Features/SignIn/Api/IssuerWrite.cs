@@ -20,7 +20,10 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
     public static Problem? CheckCaller(Caller? caller) =>
         caller?.Expires is null
             ? null
-            : new Problem(ProblemCode.Forbidden, $"'{caller.Name}' has an end date, so it can't define an issuer");
+            : new Problem(
+                ProblemCode.Forbidden,
+                $"'{caller.Name}' has a credential that expires, so it can't define an issuer"
+            );
 
     /// <summary>
     /// Fetches the provider's signing keys, and then proposes the write, which calls <see cref="Prepare"/>.
@@ -71,12 +74,12 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         }.After(_fetched!.Value.FailedIfEmpty());
         if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
         {
-            var detail = $"the issuer '{other.Name}' already stands for '{definition.Iss}': add the rules there";
+            var detail = $"the issuer '{other.Name}' is already defined for '{definition.Iss}': add the rules there";
             return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "issuer"));
         }
 
         return old is null && issuers.All.Length >= IssuerDirectory.MaxIssuers
-            ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster has at most {IssuerDirectory.MaxIssuers} issuers"))
+            ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster may have at most {IssuerDirectory.MaxIssuers} issuers"))
             : Plan.Propose(_issuer.EncodePut());
     }
 
@@ -91,7 +94,7 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
                 }
             ),
             Outcome.Transacted => new Result.Rejected(
-                new Problem(ProblemCode.PreconditionFailed, "the issuer has just changed", HeaderNames.IfMatch)
+                new Problem(ProblemCode.PreconditionFailed, "the issuer was changed concurrently", HeaderNames.IfMatch)
                 {
                     Revision = outcome.Revision,
                 }

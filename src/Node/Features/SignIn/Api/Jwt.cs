@@ -78,7 +78,7 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
 
         if (Claims.Member("events")?.Member("http://schemas.openid.net/event/backchannel-logout") is not null)
         {
-            return "it announces a logout";
+            return "it is a logout token";
         }
 
         return Claims.Member("cnf") is { ValueKind: JsonValueKind.Object }

@@ -109,14 +109,15 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         if (now + _leeway < verified.NotBefore)
         {
             return RejectFinally(
-                $"the JWT counts as expired until its nbf, {Measures.FormatMoment(verified.NotBefore.Value)}"
+                "the JWT is not valid yet: it counts as expired until its nbf, "
+                    + $"{Measures.FormatMoment(verified.NotBefore.Value)}"
             );
         }
 
         // Quotas, limits, subscriptions and the audit log know a caller only by its name. So a JWT must not share its
         // name, ISSUER:SUBJECT, with a token.
         return snapshot.TokenNames.Contains(caller.Name)
-            ? Reject($"a token is called '{caller.Name}', so the issuer's subject of that name can't sign in")
+            ? Reject($"a token named '{caller.Name}' exists, so the issuer's subject of that name can't sign in")
             : new(caller, null);
     }
 
@@ -187,7 +188,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             (named.Count, fitting.Count) switch
             {
                 (0, _) => $"the JWT's key {Jwt.Quote(id)} is unknown",
-                (_, 0) => $"the JWT's algorithm {algorithm} does not fit its kid",
+                (_, 0) => $"the JWT's algorithm {algorithm} does not match the key that its kid names",
                 _ => "the JWT's signature is wrong",
             }
         );
@@ -200,7 +201,9 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
 
     private static JwtVerdict? CheckSubject(Jwt jwt) =>
         jwt.Claims.Text("sub") is not { Length: > 0 and <= MaxSubjectLength } sub || sub.Any(char.IsControl)
-            ? RejectFinally($"the JWT's issuer gave it no sub of 1 to {MaxSubjectLength} printable characters")
+            ? RejectFinally(
+                $"the JWT's issuer did not set a valid sub: it must have 1 to {MaxSubjectLength} printable characters"
+            )
             : null;
 
     private static JwtVerdict? CheckClaims(Jwt jwt, Issuer issuer)

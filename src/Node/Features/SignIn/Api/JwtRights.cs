@@ -140,11 +140,11 @@ internal static class JwtRights
     {
         if (matchingRules == 0)
         {
-            return "no rule of its issuer fits its claims";
+            return "no rule of its issuer matches its claims";
         }
 
         // Rules with scopes have matched, so each of them has left a note.
-        return scopes == 0 && onAllRows == Right.None ? $"its claims give no scope: {notes[0]}" : null;
+        return scopes == 0 && onAllRows == Right.None ? $"its claims grant no scope (range of rows): {notes[0]}" : null;
     }
 
     /// <summary>

@@ -59,7 +59,7 @@ internal sealed class JwtSource(Authenticator authenticator, JwtCallers jwts, Is
 
         return keys.Issuers.Current.All.IsEmpty
             ? message
-            : $"{message}. It is no JWT either: if it is a provider's opaque access token, "
-                + "ask the provider for a JWT with this cluster's audience";
+            : $"{message}. It is not a JWT either: if it is a provider's opaque access token, ask the provider for a "
+                + "JWT with this cluster's audience";
     }
 }

@@ -54,7 +54,12 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         // Without keysUrl, the fetch starts at the issuer's own URL, the value of iss.
         var field = issuer.KeysUrl is null ? "issuer" : "keysUrl";
         var error = UrlOf(issuer.KeysUrl ?? issuer.Iss) is { } url ? allowed.Validate(url) : "it is not an https URL";
-        return error is null ? null : Problem.Malformed(field, $"{field} needs a fetch, or else keys: {error}");
+        return error is null
+            ? null
+            : Problem.Malformed(
+                field,
+                $"the signing keys can't be fetched from {field}, so correct it or specify keys: {error}"
+            );
     }
 
     /// <summary>Fetches the keys. A definition that has keys gets those.</summary>
@@ -105,8 +110,10 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         }
 
         return found.Text("issuer") == iss
-            ? found.Text("jwks_uri") ?? throw new FetchException("the provider's discovery has no jwks_uri")
-            : throw new FetchException($"the provider calls itself {Jwt.Quote(found.Text("issuer"))}, not '{iss}'");
+            ? found.Text("jwks_uri") ?? throw new FetchException("the provider's discovery document has no jwks_uri")
+            : throw new FetchException(
+                $"the provider reports its issuer as {Jwt.Quote(found.Text("issuer"))}, not '{iss}'"
+            );
     }
 
     private static async Task<JsonElement> GetAsync(HttpMessageInvoker http, string address, CancellationToken limit)
@@ -131,7 +138,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         catch (Exception failed)
             when (failed is HttpRequestException or IOException or SocketException or OperationCanceledException)
         {
-            throw Failed(limit.IsCancellationRequested ? "there is no response in time" : Explain(failed));
+            throw Failed(limit.IsCancellationRequested ? "the request timed out" : Explain(failed));
         }
 
         FetchException Failed(string reason) => new($"{Jwt.Quote(address)} can't be fetched: {reason}");
@@ -146,8 +153,10 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         {
             (AddressRejectedException rejected, _) => rejected.Message,
             (SocketException socket, _) => socket.Message,
-            (_, HttpRequestError.SecureConnectionError) => "TLS failed; for a private authority, state it in ca",
-            (_, HttpRequestError.ConfigurationLimitExceeded) => $"it has more than {MaxResponseLength >> 10} KiB",
+            (_, HttpRequestError.SecureConnectionError) =>
+                "TLS failed; for a private CA, put its certificate in the field ca",
+            (_, HttpRequestError.ConfigurationLimitExceeded) =>
+                $"the response has more than {MaxResponseLength >> 10} KiB",
             _ => "the response is incomplete, or not HTTP",
         };
 

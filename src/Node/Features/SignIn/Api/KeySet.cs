@@ -63,7 +63,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
                 continue;
             }
 
-            var error = keys.Count == MaxKeys ? $"an issuer has at most {MaxKeys} keys" : TryAdd(jwk, keys);
+            var error = keys.Count == MaxKeys ? $"an issuer may have at most {MaxKeys} keys" : TryAdd(jwk, keys);
             if (error is not null && errors.Count < MaxReportedKeys)
             {
                 errors.Add($"the key {Jwt.Quote(jwk.Text("kid"))} is skipped: {error}");

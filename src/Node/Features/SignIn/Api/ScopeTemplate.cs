@@ -26,7 +26,7 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
         var parts = text.Split('{');
         if (parts.Length > 1 && !parts[0].Contains('/', StringComparison.Ordinal))
         {
-            return $"'{text}' has a placeholder in its table's name: put it behind the name, as in notes/{{sub}}/";
+            return $"'{text}' has a placeholder in its table's name: put it after the name, as in notes/{{sub}}/";
         }
 
         if (parts.Length - 1 > MaxPlaceholders)
@@ -37,7 +37,7 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
         // The first part must have no closing brace, and every other part exactly one.
         if (parts.Where(static (part, at) => part.AsSpan().Count('}') != (at == 0 ? 0 : 1)).Any())
         {
-            return $"'{text}' has a brace without its partner";
+            return $"'{text}' has an unmatched brace";
         }
 
         List<string> literals = [parts[0]];
@@ -48,7 +48,7 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
             var rest = part[(name.Length + 1)..];
             if (ClaimPointer.Parse(name) is not { } claim)
             {
-                return $"'{text}' names no claim by {{{name}}}: a claim is {ClaimPointer.Form}";
+                return $"'{text}' has the invalid placeholder {{{name}}}: a claim is {ClaimPointer.Form}";
             }
 
             if (rest is not ['/' or '#', ..])
@@ -63,7 +63,8 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
         template = new(text, [.. literals], [.. claims]);
         // Without its placeholders, the template must be a valid scope. Scope.Read returns the error, or null.
         return text.EndsWith('*')
-            ? $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix"
+            ? $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' already covers every key with that "
+                + "prefix"
             : Scope.Read(string.Concat(literals), out _);
     }
 
@@ -88,7 +89,10 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
             }
             else
             {
-                ignored.Add($"{Text}: a value makes it longer than the {FieldLimits.MaximumKeyLength} bytes of a key");
+                ignored.Add(
+                    $"{Text}: a claim's value makes it longer than the {FieldLimits.MaximumKeyLength} bytes allowed "
+                        + "for a key"
+                );
             }
         }
 

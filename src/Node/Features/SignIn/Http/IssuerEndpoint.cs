@@ -102,7 +102,7 @@ internal static class IssuerEndpoint
     {
         var path = call.Target.Path;
         name = PercentEncoding.DecodeName(path.AsSpan()[Root.Length..(IsRefresh(path) ? ^RefreshSuffix.Length : ^0)]);
-        return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"an issuer's name has {NodeName.Form}");
+        return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"an issuer's name must have {NodeName.Form}");
     }
 
     private static Problem? CheckOptions(Call call, bool takesIfMatch = false) =>
@@ -111,11 +111,11 @@ internal static class IssuerEndpoint
         {
             { Condition: { } header } when !(takesIfMatch && header == HeaderNames.IfMatch) => Problem.Malformed(
                 header,
-                "the only condition on an issuer is If-Match, in a PUT"
+                "an issuer supports only the condition If-Match, and only in a PUT"
             ),
             { Durability: Durability.Leader } => Problem.Malformed(
                 HeaderNames.Durability,
-                "a change of an issuer must not be lost again: quorum or all"
+                "Raft-Durability must be quorum or all for a change of an issuer"
             ),
             _ => null,
         };

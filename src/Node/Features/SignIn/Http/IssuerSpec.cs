@@ -21,7 +21,7 @@ internal static class IssuerSpec
                 Optional(
                     "on",
                     ArrayOf(Text).Between(1, IssuerRule.MaxTemplates),
-                    "The rows that the role is limited to, with placeholders for claims, as notes/{sub}/."
+                    "The rows that the role is limited to, with placeholders for claims, such as notes/{sub}/."
                 ),
                 Optional(
                     "when",
@@ -29,8 +29,17 @@ internal static class IssuerSpec
                     "Claims, as JSON Pointers, each with a value that it must be or contain. "
                         + "The suffix ~word, as in scope~word, tests one word of a string."
                 ),
-                Optional("encode", Bool, "Placeholders take integers, and percent-encode /, # and % in a value."),
-                Optional("leases", Bool, "A rule with on also allows leases, and so the renewal of locks."),
+                Optional(
+                    "encode",
+                    Bool,
+                    "If true, placeholders accept integers, and percent-encode /, # and % in a value."
+                ),
+                Optional(
+                    "leases",
+                    Bool,
+                    "If true, a rule that is limited to rows (by the field on) also allows leases, and therefore "
+                        + "lock renewal."
+                ),
                 Optional("limits", LimitSpec.Limits),
                 Optional("maxBytes", Long, "The bytes of keys and values that each of the rule's scopes may hold.")
             )
@@ -40,22 +49,42 @@ internal static class IssuerSpec
     // The fields that an operator specifies. Responses repeat them, and add the state of the keys.
     private static readonly Field[] _specified =
     [
-        Required("issuer", Text, "What iss must equal."),
-        Required("audience", Text, "What aud must be or contain."),
+        Required("issuer", Text, "The value that a JWT's iss claim must equal."),
+        Required("audience", Text, "The value that a JWT's aud claim must equal or contain."),
         Optional(
             "otherAudiences",
             ArrayOf(Text).AtMost(IssuerDefinition.MaxOtherAudiences),
-            "The audiences that are accepted too."
+            "Additional audiences that are accepted."
         ),
-        Optional("audienceClaim", Text, "The claim that has the audience, as client_id or azp. Absent for aud."),
-        Optional("tokenType", Text, "What the header typ must be, as at+jwt. Absent for any access or ID token."),
+        Optional(
+            "audienceClaim",
+            Text,
+            "The claim that has the audience, such as client_id or azp. The default is aud."
+        ),
+        Optional(
+            "tokenType",
+            Text,
+            "The required value of the JWT header typ, such as at+jwt. By default, any access or ID token is accepted."
+        ),
         Optional("keys", AnyObject, "A JWKS of public keys. The nodes then fetch nothing."),
-        Optional("keysUrl", Url, "Where the keys are fetched. Absent for OIDC discovery."),
-        Optional("ca", Text, "The authority of the provider's certificate, as PEM. Absent for those of the system."),
-        Optional("rules", ArrayOf(_rule).AtMost(IssuerDefinition.MaxRules), "All rules that match a JWT add up."),
-        Optional("deny", ArrayOf(Text).AtMost(IssuerDefinition.MaxDenied), "The subjects that are shut out."),
+        Optional("keysUrl", Url, "Where the keys are fetched. The default is OIDC discovery."),
+        Optional(
+            "ca",
+            Text,
+            "The CA certificate that verifies the provider, as PEM. By default, the system's CAs are used."
+        ),
+        Optional(
+            "rules",
+            ArrayOf(_rule).AtMost(IssuerDefinition.MaxRules),
+            "The rules that grant permissions. A JWT gets the permissions of all rules that match it."
+        ),
+        Optional("deny", ArrayOf(Text).AtMost(IssuerDefinition.MaxDenied), "The subjects that are denied access."),
         Optional("limits", LimitSpec.Limits),
-        Optional("subjectLimits", MapOf(LimitSpec.Limits), "The limits of single subjects, which replace all others."),
+        Optional(
+            "subjectLimits",
+            MapOf(LimitSpec.Limits),
+            "Limits for individual subjects, which override all other limits."
+        ),
     ];
 
     private static readonly Schema _definition = Named("IssuerDefinition", ObjectOf(_specified));
@@ -99,22 +128,23 @@ internal static class IssuerSpec
     public static EndpointSpec Put() =>
         new("putIssuer", "Defines an issuer, or replaces its definition.")
         {
-            Description = "If the keys can't be fetched, the issuer is stored all the same, and has error.",
+            Description =
+                "If the keys can't be fetched, the issuer is still stored, and its field error gives the reason.",
             Parameters = [_name, .. RequestHeaders.OfWrites, RequestHeaders.IfMatch],
             Body = Body.Json(_definition),
             Responses =
             [
-                new(201, "The name is new.", Body.Json(_issuer), ETag, WriteCount, Replayed),
-                new(200, "It replaced a definition.", Body.Json(_issuer), ETag, WriteCount, Replayed),
+                new(201, "The issuer was created.", Body.Json(_issuer), ETag, WriteCount, Replayed),
+                new(200, "The issuer's definition was replaced.", Body.Json(_issuer), ETag, WriteCount, Replayed),
             ],
             Problems = [Conflict, NotSupported, DiskFull],
         };
 
     public static EndpointSpec Delete() =>
-        new("deleteIssuer", "Deletes an issuer, which ends its JWTs.")
+        new("deleteIssuer", "Deletes an issuer. Its JWTs are no longer accepted.")
         {
             Parameters = [_name, .. RequestHeaders.OfWrites],
-            Responses = [new(200, "It is deleted.", Body.Json(CommonSpec.DeletedRow), Replayed)],
+            Responses = [new(200, "The issuer was deleted.", Body.Json(CommonSpec.DeletedRow), Replayed)],
             Problems = [Absent, NotSupported, DiskFull],
         };
 
@@ -127,7 +157,7 @@ internal static class IssuerSpec
                 InQuery(
                     "throttled",
                     Bool,
-                    "Shares the result of another such request in the last 10 s. Followers send it for an unknown kid."
+                    "Reuses the result of another such request in the last 10 s. Followers send it for an unknown kid."
                 ),
                 .. RequestHeaders.OfLeader,
             ],

@@ -76,7 +76,13 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
                 Existed: true
             ),
             Outcome.Transacted => new Result.Rejected(
-                new Problem(ProblemCode.Conflict, "the failover kept changing; nothing was done") { Retryable = true }
+                new Problem(
+                    ProblemCode.Conflict,
+                    "the failover's state was repeatedly changed concurrently; nothing was done"
+                )
+                {
+                    Retryable = true,
+                }
             ),
             _ => throw Expect.Unhandled(outcome),
         };
@@ -91,7 +97,7 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
     {
         if (site == self)
         {
-            return (null, $"{site} is this site: a failover is run at the site that takes over");
+            return (null, $"{site} is this site: run the failover at the site that takes over");
         }
 
         var now = SitePageBuilder.Now(request.Node.Consensus.Clock);
@@ -125,8 +131,9 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
             ),
             _ when SiteRow.Read(rows, site) is not { } row || link?.HasFailed(row) == true => (
                 null,
-                $"a planned failover needs the link to {site}, and {link?.Fault?.Message ?? "there is none"}. "
-                    + "If that site is lost, add --force, or force=true over HTTP"
+                $"a planned failover needs the link to {site}, which is unavailable: "
+                    + $"{link?.Fault?.Message ?? "there is none"}. If that site is lost, add --force, or force=true "
+                    + "over HTTP"
             ),
             _ => (new SiteFailover(site, self, turn, FailoverPhase.Preparing, IsForced: false), null),
         };

@@ -97,7 +97,7 @@ internal static class HomeRouter
         // 1. A request that another site has forwarded must come from a site that shares the table.
         if (request.Options.From is { Site: var sender } && found?.Definition.Sites.Contains(sender) != true)
         {
-            return Rejected(route, $"the row's home does not share {table} with {sender} now; nothing was done");
+            return Rejected(route, $"the row's home site does not share {table} with {sender} now; nothing was done");
         }
 
         if (request.Options.From is { } from && RejectedIfCopy(request, rows, route, from) is { } ofCopy)
@@ -130,9 +130,9 @@ internal static class HomeRouter
         {
             return Rejected(
                 route,
-                $"the site {home}, where the row was written, has left {table}; nothing was done. "
-                    + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the "
-                    + "others, or by 'raftctl table home --force'"
+                $"the site {home}, the row's home, no longer shares {table}; nothing was done. The site "
+                    + $"{definition.Sites[0]} takes over its rows once it has synchronized with the others, or when "
+                    + "you run 'raftctl table home --force'"
             );
         }
 
@@ -142,7 +142,7 @@ internal static class HomeRouter
         {
             return Rejected(
                 route,
-                $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfSuspended(local)}"
+                $"the row can be written only at the site {home}; nothing was done: {ShareAdvice.OfSuspended(local)}"
             );
         }
 
@@ -150,7 +150,8 @@ internal static class HomeRouter
         {
             return Rejected(
                 route,
-                $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add {home} URL'"
+                $"the site {home}, the only one that may write the row, is not linked with this site: run 'raftctl "
+                    + $"site add {home} URL'"
             );
         }
 
@@ -177,7 +178,7 @@ internal static class HomeRouter
             ClaimVerdict.Copy => Rejected(route, $"{SiteClaims.Explain(site)}; nothing was done"),
             ClaimVerdict.Pending => Rejected(
                 route,
-                $"the row's home has not heard {site.Name} yet; nothing was done"
+                $"the row's home site has not yet verified the identity of the site {site.Name}; nothing was done"
             ) with
             {
                 IsCatchingUp = true,
@@ -198,10 +199,9 @@ internal static class HomeRouter
             ? $"site failover {standby} --force --yes"
             : $"table home {route.Table} {HomeDefinition.SiteOf(definition.Homes, [])} --force";
         var why =
-            $"the site {home} writes the row once it has synchronized with all sites of {route.Table}, "
-            + "since it was restored, has just got the table, or has started with --strict-homes; "
-            + "nothing was done. "
-            + $"If they can't be reached, run 'raftctl {command}' there";
+            $"the site {home} can't write the row until it has synchronized with all sites of {route.Table}, because "
+            + "it was restored, has just received the table, or has started with --strict-homes; nothing was "
+            + $"done. If they can't be reached, run 'raftctl {command}' there";
         return Rejected(route, why) with { IsCatchingUp = true };
     }
 

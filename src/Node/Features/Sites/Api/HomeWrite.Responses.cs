@@ -38,7 +38,8 @@ internal sealed partial class HomeWrite
                 ),
                 HomeOutcome.KeyReused when MayMistakeRetryForOtherRequest(site) => request.RejectAsync(
                     OutcomeUnknownError(
-                        $"the site {site.Name} knows the write's key, and its version can't report the outcome",
+                        $"the site {site.Name} has seen the write's idempotency key, but runs a version that can't "
+                            + "report the outcome",
                         isRetryable: false
                     )
                 ),
@@ -80,7 +81,10 @@ internal sealed partial class HomeWrite
     }
 
     private Problem NotReplicatedYetError(SiteRow site) =>
-        new(ProblemCode.DurabilityTimeout, $"the write is applied at the site {site.Name}, and has not come here yet")
+        new(
+            ProblemCode.DurabilityTimeout,
+            $"the write is applied at the site {site.Name}, but has not been replicated to this site yet"
+        )
         {
             Outcome = ProblemOutcome.Applied,
             Retryable = request.Options.IsRetryable,

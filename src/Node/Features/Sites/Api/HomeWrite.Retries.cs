@@ -21,11 +21,11 @@ internal sealed partial class HomeWrite
     {
         foreach (var name in HomeIdempotencyKeys.FormerHomes(request.Node, _route, since))
         {
-            var sent = $"an earlier try of the write was sent to the site {name}";
+            var sent = $"an earlier attempt of the write was sent to the site {name}";
             if (FindSite(name) is not { } site)
             {
                 await request.RejectAsync(
-                    OutcomeUnknownError($"{sent}, which is linked no longer", isRetryable: false)
+                    OutcomeUnknownError($"{sent}, which is no longer linked", isRetryable: false)
                 );
                 return true;
             }

@@ -56,9 +56,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     public static Problem ForeignLeaseError(SiteRow site) =>
         Problem.Malformed(
             "lease",
-            $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. "
-                + $"To keep the row's ttl, "
-                + "send the lease and the If-Match of one read"
+            $"the lease belongs to this cluster, but the row can be written only at the site {site.Name}: use ttl. To "
+                + "keep the row's ttl, send the lease and the If-Match from the same read"
         );
 
     /// <summary>Serves a read that requires the row as its home has it.</summary>
@@ -142,15 +141,15 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     }
 
     private static Problem HomeIsElsewhereError(SiteRow site) =>
-        HomeUnavailableError($"the row is written at the site {site.Name} alone; nothing changed");
+        HomeUnavailableError($"the row can be written only at the site {site.Name}; nothing changed");
 
     private static Problem NotDoneError(SiteRow site, HomeReply reply) =>
-        HomeUnavailableError($"the row is written at the site {site.Name}, {reply.Why}; nothing was done");
+        HomeUnavailableError($"the row can be written only at the site {site.Name}, {reply.Why}; nothing was done");
 
     private static Problem ChangedAtHomeError(SiteRow site) =>
         new(
             ProblemCode.PreconditionFailed,
-            $"the row was written at the site {site.Name} since; nothing changed",
+            $"the row was written at the site {site.Name} since it was read; nothing changed",
             HeaderNames.IfMatch
         );
 

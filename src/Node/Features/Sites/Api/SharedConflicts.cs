@@ -135,7 +135,7 @@ internal static class SharedConflicts
                     new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision)
                 )
                 : request.RejectAsync(
-                    new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
+                    new Problem(ProblemCode.Absent, "there is no row with this key") { Revision = revision }
                 )
         );
     }

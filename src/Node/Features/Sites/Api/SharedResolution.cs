@@ -36,7 +36,8 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return Plan.Reject(
                 Problem.Malformed(
                     HeaderNames.Resolve,
-                    $"{HeaderNames.Resolve} is no context of this row: ?conflicts=true shows it"
+                    $"{HeaderNames.Resolve} is not a valid context for this row: read the row with ?conflicts=true to "
+                        + "get one"
                 )
             );
         }
@@ -46,7 +47,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return Plan.Reject(
                 new Problem(
                     ProblemCode.TableConflict,
-                    $"{found.Name} is shared no longer; nothing was done",
+                    $"{found.Name} is no longer shared; nothing was done",
                     HeaderNames.Resolve
                 )
             );

@@ -43,11 +43,9 @@ internal static class SharedTransactionSize
             {
                 return new Problem(
                     ProblemCode.DiskFull,
-                    $"the disks of the site {siteTables.Key} can accept a transaction of "
-                        + $"{ByteSize.Format(maximum)} with the "
-                        + "rows that it replaces, and this one is longer; nothing was done: split it, "
-                        + "or give that site's "
-                        + "disks more space"
+                    $"the disks of the site {siteTables.Key} can accept a transaction of at most "
+                        + $"{ByteSize.Format(maximum)}, including the rows that it replaces, and this one is larger; "
+                        + "nothing was done: split it, or give that site's disks more space"
                 );
             }
         }

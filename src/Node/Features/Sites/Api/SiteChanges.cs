@@ -58,7 +58,7 @@ internal sealed class SiteChanges(
 
         if (!HasApplied(revision))
         {
-            await request.RejectAsync(Problem.Malformed("at", "at is a revision that has happened"));
+            await request.RejectAsync(Problem.Malformed("at", "at must not be a future revision"));
             return;
         }
 
@@ -174,7 +174,7 @@ internal sealed class SiteChanges(
         );
         return await request.Node.Gate.ConfirmAsync(stop.Token) == ReadGateResult.Open
             ? null
-            : new Problem(ProblemCode.NotCaughtUp, "no leader confirms that this node has the newest changes")
+            : new Problem(ProblemCode.NotCaughtUp, "no leader could confirm that this node has the newest changes")
             {
                 Retryable = true,
             };

@@ -97,8 +97,8 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
 
         return new Problem(
             ProblemCode.NotCaughtUp,
-            $"what this session has seen at the site {site} has not arrived here in time; nothing was done. "
-                + "To go on without it, read with the consistency local, or start a new session"
+            $"the writes that this session has seen at the site {site} have not arrived here in time; nothing was "
+                + "done. To continue without them, read with the consistency local, or start a new session"
         )
         {
             Retryable = true,

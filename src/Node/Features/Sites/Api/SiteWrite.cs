@@ -23,7 +23,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         {
             return existingSite is null
                 ? NameLocalSite(request, rows, localSite, others)
-                : Reject($"{name} is another site already");
+                : Reject($"{name} is already the name of another site");
         }
 
         return localSite?.Name == name
@@ -56,7 +56,8 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             if (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any())
             {
                 return Reject(
-                    $"this site is known to others as {localSite.Name}: unshare its tables and remove them first"
+                    $"this site is known to others as {localSite.Name}: unshare its tables and remove the other sites "
+                        + "before you rename it"
                 );
             }
         }
@@ -80,7 +81,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
     {
         if (existingSite is null && remoteSiteCount >= MaxSites - 1)
         {
-            return Reject($"at most {MaxSites} sites are linked, this one among them");
+            return Reject($"at most {MaxSites} sites can be linked, including this one");
         }
 
         // The site's row also has the position up to which its changes were pulled. If that advances meanwhile, this

@@ -43,7 +43,7 @@ internal sealed class TableJoin(string site, string table) : Write
         var existsSomewhere = found is not null || IsAdvertisedByAnySite(request, rows);
         if (!canBeBlocked || !existsSomewhere)
         {
-            return Reject($"{table} does not wait to join another site's table");
+            return Reject($"{table} is not waiting to join another site's table");
         }
 
         // If the table already had rows when its sharing started (the id Base records that), their sum columns would be

@@ -178,7 +178,7 @@ internal sealed partial class ComparisonRounds(
     [LoggerMessage(
         2322,
         LogLevel.Warning,
-        "the comparison with the site {Site} left out {Count} of the tables, first {Table}: {Why}"
+        "the comparison with the site {Site} skipped {Count} of the tables, starting with {Table}: {Why}"
     )]
     private static partial void LogSkipped(ILogger log, string site, int count, string table, string why);
 }

@@ -99,7 +99,7 @@ internal sealed class DefinitionSync(LocalSite local)
         if (stillCopied != site.Copied)
         {
             _ = await local.StoreRowAsync(site with { Copied = stillCopied }, stop);
-            throw new LinkException(LinkReason.Starting, "a table has begun to wait");
+            throw new LinkException(LinkReason.Starting, "replication of a table has just been suspended");
         }
 
         // Two more problems are worth reporting, and don't stop the link: a table that the other site has stopped
@@ -241,9 +241,9 @@ internal sealed class DefinitionSync(LocalSite local)
             ? null
             : new LinkException(
                 LinkReason.Clock,
-                $"it accepts no writes of this site, whose history is {secondsAhead} s ahead of its clock: "
-                    + "upgrade all sites and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
-                    + "in docs/operate/site-recovery.md"
+                $"the remote site rejects this site's writes, whose timestamps are {secondsAhead} s ahead of its "
+                    + "clock: upgrade all sites and run 'raftctl upgrade finish' at each, or follow 'A clock was far "
+                    + "ahead' in docs/operate/site-recovery.md"
             );
     }
 

@@ -4,7 +4,8 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>This site lacks the base of a delta. The link requests the page again, with whole rows.</summary>
-internal sealed class MissingBaseException() : Exception("the base of a delta is not here");
+internal sealed class MissingBaseException()
+    : Exception("the row version that a delta is based on is missing at this site");
 
 /// <summary>
 /// Turns the deltas in one page (a response with another site's changes) back into whole records, before they are

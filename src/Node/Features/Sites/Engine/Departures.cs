@@ -78,9 +78,9 @@ internal sealed class Departures(LocalSite local)
 
         return new LinkException(
             LinkReason.Definition,
-            $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
-                + $"'raftctl table unshare {table}'. "
-                + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true"
+            $"the remote site no longer shares {table} with this site, for an unknown reason. If this site was "
+                + $"removed from the table, run 'raftctl table unshare {table}'. If {site.Name} has left, define the "
+                + $"table without it by PUT /v1/tables/{table}?force=true"
         );
     }
 

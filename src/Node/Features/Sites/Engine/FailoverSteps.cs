@@ -85,7 +85,9 @@ internal sealed class FailoverSteps(
                 WhyNotForce(),
                 Take().Select(Unblocked)
             ),
-            FailoverPhase.Stopping when TakesSteps(site) => Stay(WhyUnheard(site) ?? $"{site} has yet to stop"),
+            FailoverPhase.Stopping when TakesSteps(site) => Stay(
+                WhyUnheard(site) ?? $"{site} has not stopped writing yet"
+            ),
             FailoverPhase.Stopping or FailoverPhase.Stopped => Advance(
                 FailoverPhase.Standby,
                 WhyUnheard(site) ?? WhyHomesRemain() ?? WhyBlocked()
@@ -112,7 +114,7 @@ internal sealed class FailoverSteps(
             FailoverPhase.Stopped or FailoverPhase.Standby => Stay() with { Moves = HandOver() },
             FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyUnheard(active)),
             FailoverPhase.Returned => Advance(FailoverPhase.Ended, WhyUnheard(active)),
-            _ => Stay(WhyUnheard(active) ?? $"{active} takes the next step"),
+            _ => Stay(WhyUnheard(active) ?? $"waiting for {active} to take the next step"),
         };
 
     private FailoverStep Stay(string? why = null) => new(failover.Phase, [], why);
@@ -128,7 +130,7 @@ internal sealed class FailoverSteps(
         var link = linkOf(site);
         if (link is not { Fault: null })
         {
-            return link is null ? $"{site} is not linked" : $"the link to {site} waits: {link.Fault.Message}";
+            return link is null ? $"{site} is not linked" : $"the link to {site} is stalled: {link.Fault.Message}";
         }
 
         if (link is not { Copying: null, IsFarBehind: false, CaughtUpHead: { } head })
@@ -177,7 +179,7 @@ internal sealed class FailoverSteps(
 
     private string? WhyHomesRemain() =>
         Tables.Find(table => table.Definition.Homes.Any(home => home.Site == failover.Site)) is { } left
-            ? $"{failover.Site} is still a home of {left.Name}"
+            ? $"{failover.Site} is still the home site for rows of {left.Name}"
             : null;
 
     /// <summary>A blocked home may lack writes of its rows, so it can neither write them nor hand them over.</summary>

@@ -40,7 +40,7 @@ internal sealed class HandoverOffers(LocalSite local)
 
         if (offer.Length > MaxBytes || !IsValid(offer))
         {
-            throw new LinkException(LinkReason.Malformed, "it reports guards that are not valid");
+            throw new LinkException(LinkReason.Malformed, "the remote site reports invalid lock guards");
         }
 
         await local.StoreOfferAsync(

@@ -91,9 +91,9 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         cursor.Rewind();
         throw new LinkException(
             LinkReason.OtherSite,
-            $"it has lost its revision {lostRevision}: its folders were rolled back. "
-                + "It gets a new id when it contacts this site. "
-                + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself"
+            $"the remote site has lost its revision {lostRevision}: its data directories were rolled back. It gets a "
+                + "new id when it contacts this site. If it runs 0.2.0, upgrade it, or restore it from a backup of "
+                + "itself"
         );
     }
 
@@ -104,8 +104,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         {
             throw new LinkException(
                 LinkReason.OtherSite,
-                "it shows an id that it has retired: its folders were rolled back. "
-                    + "It gets a new id when it contacts this site"
+                "the remote site presents an id that it has retired: its data directories were rolled back. It gets "
+                    + "a new id when it contacts this site"
             );
         }
     }
@@ -171,7 +171,7 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
             LogCompares(
                 log,
                 storedOther.Name,
-                hasSameId ? "has dropped changes that are missing here" : "was restored"
+                hasSameId ? "has compacted changes that are missing here" : "was restored"
             );
         }
 
@@ -199,14 +199,18 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         _ = await local.StoreRowAsync(restarted, stop);
     }
 
-    [LoggerMessage(2303, LogLevel.Warning, "the site {Site} {Why}: all tables that are shared with it are compared")]
+    [LoggerMessage(
+        2303,
+        LogLevel.Warning,
+        "the site {Site} {Why}: all tables that are shared with it will be compared"
+    )]
     private static partial void LogCompares(ILogger log, string site, string why);
 
     [LoggerMessage(
         2320,
         LogLevel.Warning,
-        "the folders of this site were rolled back, as the site {Site} shows: it has a new id, "
-            + "and all shared tables are compared"
+        "the data directories of this site were rolled back, as the site {Site} shows: this site now has a new id, "
+            + "and all shared tables will be compared"
     )]
     private static partial void LogSetBack(ILogger log, string site);
 }

@@ -39,7 +39,7 @@ internal static partial class IncomingChanges
         var record = Parse(change.Record, ReadIfValid);
         if (record is null || !IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
         {
-            throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
+            throw new LinkException(LinkReason.Malformed, $"the remote site sent an invalid row of {change.Table}");
         }
 
         ThrowIfTooFarAhead(change.Table, record, now, rows);
@@ -55,7 +55,7 @@ internal static partial class IncomingChanges
             ? ParseAndValidate(change, table, now, rows)
             : throw new LinkException(
                 LinkReason.Malformed,
-                $"it sends rows of {change.Table} in the copy of {table.Name}"
+                $"the remote site sent rows of {change.Table} in the initial copy of {table.Name}"
             );
 
     /// <summary>
@@ -161,7 +161,8 @@ internal static partial class IncomingChanges
             : "The link continues when all sites have state version 6, or when that time has come";
         throw new LinkException(
             LinkReason.Clock,
-            $"it has a write of {table} whose time is {secondsAhead} s ahead: a clock is wrong, or was. {remedy}"
+            $"the remote site has a write to {table} whose timestamp is {secondsAhead} s ahead: a clock is or was "
+                + $"wrong. {remedy}"
         );
     }
 
@@ -176,7 +177,10 @@ internal static partial class IncomingChanges
         }
         catch (ExpectationException malformed)
         {
-            throw new LinkException(LinkReason.Malformed, $"its response can't be read: {malformed.Message}");
+            throw new LinkException(
+                LinkReason.Malformed,
+                $"the remote site's response can't be read: {malformed.Message}"
+            );
         }
     }
 }

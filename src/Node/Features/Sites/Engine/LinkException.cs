@@ -52,8 +52,11 @@ internal sealed class LinkException(LinkReason reason, string message) : Excepti
         {
             // A LinkException keeps its reason, even if another exception wraps it.
             _ when fault.GetBaseException() is LinkException link => link,
-            OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
-            OperationCanceledException => new(LinkReason.Unreachable, "it does not respond in time"),
+            OutOfMemoryException => new(
+                LinkReason.Here,
+                "this node has too little memory for the remote site's changes"
+            ),
+            OperationCanceledException => new(LinkReason.Unreachable, "the remote site does not respond in time"),
             HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(
                 LinkReason.Tls,
                 $"TLS fails: {fault.GetBaseException().Message}"
@@ -61,14 +64,14 @@ internal sealed class LinkException(LinkReason reason, string message) : Excepti
             HttpRequestException
             {
                 HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
-            } => new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
+            } => new(LinkReason.Unreachable, $"the remote site can't be reached: {fault.Message}"),
             // The HTTP client does not wrap the error of a connection that is reset just after it was accepted.
             HttpRequestException or IOException or SocketException => new(
                 LinkReason.Unreachable,
                 $"the connection broke: {fault.GetBaseException().Message}"
             ),
             _ when IsBug(fault) => new(LinkReason.Here, $"internal error: {TaskFailures.ReasonOf(fault)}"),
-            _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
+            _ => new(LinkReason.Malformed, $"the remote site's response can't be read: {fault.Message}"),
         };
 
     /// <summary>Whether neither the network nor the other site's response explains an exception.</summary>

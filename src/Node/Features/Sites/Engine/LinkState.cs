@@ -74,7 +74,7 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
 
     /// <summary>The status of a link that has not sent a request yet.</summary>
     public static LinkState NotContacted(TimeProvider time) =>
-        new(new LinkException(LinkReason.Starting, "it was not contacted yet"), time.GetTimestamp());
+        new(new LinkException(LinkReason.Starting, "the remote site has not been contacted yet"), time.GetTimestamp());
 
     /// <summary>
     /// The tables that the other site has not accepted: it has received their definitions from this site, and still

@@ -202,7 +202,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
 
     private long Ago(TimeSpan age) => time.GetTimestamp() - (long)(age.TotalSeconds * time.TimestampFrequency);
 
-    [LoggerMessage(2301, LogLevel.Warning, "the link to the site {Site} waits: {Why}")]
+    [LoggerMessage(2301, LogLevel.Warning, "the link to the site {Site} is stalled: {Why}")]
     private static partial void LogWaits(ILogger log, string site, string why);
 
     [LoggerMessage(2302, LogLevel.Information, "the link to the site {Site} works")]

@@ -205,17 +205,20 @@ internal sealed partial record LocalSite(
             // A condition has failed. With the reason Starting, a link retries without reporting a fault.
             Proposal.Done => throw new LinkException(
                 LinkReason.Starting,
-                "the site or a table was changed here meanwhile"
+                "the site or a table was changed concurrently in this cluster"
             ),
             Proposal.TooNew => throw new LinkException(
                 LinkReason.Version,
-                "not all nodes here run a version with shared tables: 'raftctl status' shows them"
+                "not all nodes here run a version with shared tables: 'raftctl status' shows their versions"
             ),
             Proposal.NoSpace tight => throw new LinkException(
                 LinkReason.Here,
                 $"the disk of {tight.Node} has too little free space for the changes: give it more space"
             ),
-            Proposal.Overloaded => throw new LinkException(LinkReason.Here, "too many writes wait in this cluster"),
-            _ => throw new LinkException(LinkReason.Here, "this cluster commits no writes now"),
+            Proposal.Overloaded => throw new LinkException(
+                LinkReason.Here,
+                "too many writes are queued in this cluster"
+            ),
+            _ => throw new LinkException(LinkReason.Here, "this cluster can't commit writes at the moment"),
         };
 }

@@ -148,8 +148,8 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     [LoggerMessage(
         2323,
         LogLevel.Warning,
-        "rows are on {Count} leases of a site that no longer shares their tables with this one: they end after one "
-            + "term of their lease, unless you put them again without it"
+        "rows are attached to {Count} leases of a site that no longer shares their tables with this one: they will "
+            + "expire after one lease TTL, unless you write them again without the lease"
     )]
     private static partial void LogOrphans(ILogger log, int count);
 

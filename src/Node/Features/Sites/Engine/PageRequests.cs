@@ -73,8 +73,8 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
             }
             : throw new LinkException(
                 LinkReason.Clock,
-                $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, "
-                    + $"so its writes would win for as long: set the clocks"
+                $"the remote site's clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would "
+                    + "win conflicts for that long: synchronize the clocks"
             );
     }
 
@@ -82,7 +82,10 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
     {
         if (head.Site.Name != name)
         {
-            throw new LinkException(LinkReason.OtherSite, $"the cluster at its address is called {head.Site.Name}");
+            throw new LinkException(
+                LinkReason.OtherSite,
+                $"the cluster at the remote site's address is called {head.Site.Name}"
+            );
         }
 
         // A restore changes a site's id and keeps its first id, so another first id means another cluster. The site's
@@ -92,8 +95,8 @@ internal sealed class PageRequests(string name, LocalSite local, SiteClient clie
         {
             throw new LinkException(
                 LinkReason.OtherSite,
-                $"another cluster than before is called {name}. If it replaces a lost one, "
-                    + $"run 'raftctl site remove {name}' and add it again; otherwise rename it"
+                $"a different cluster now uses the site name {name}. If it replaces a lost one, run 'raftctl site "
+                    + $"remove {name}' and add it again; otherwise rename it"
             );
         }
     }

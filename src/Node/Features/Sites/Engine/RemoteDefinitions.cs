@@ -39,7 +39,8 @@ internal sealed class RemoteDefinitions
         {
             throw new LinkException(
                 LinkReason.Version,
-                $"its definition of {advertised.Name} has parts that this version does not know: upgrade this site"
+                $"the remote site's definition of {advertised.Name} has parts that this version does not know: "
+                    + "upgrade this site"
             );
         }
 
@@ -47,7 +48,7 @@ internal sealed class RemoteDefinitions
         {
             throw new LinkException(
                 LinkReason.Definition,
-                $"its table {advertised.Name} can't be made here: {error.Path} {error.Detail}"
+                $"the remote site's table {advertised.Name} can't be created here: {error.Path} {error.Detail}"
             );
         }
 

@@ -18,32 +18,32 @@ internal static class ShareAdvice
 {
     /// <summary>The other site shares a table, and the local table of that name is not shared.</summary>
     public static string OfUnshared(string table, TableDefinition remote, string remoteSite) =>
-        $"it shares {table}, and the table {table} here is not shared: "
-        + $"{HowToShare(table, remote, remoteSite)} here to merge "
-        + $"the two{(MergeDefinition.HasSums(remote) ? ", whose sums then add up" : "")}, or drop one of them";
+        $"the remote site shares {table}, and the table {table} here is not shared: "
+        + $"{HowToShare(table, remote, remoteSite)} here to merge the "
+        + $"two{(MergeDefinition.HasSums(remote) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site still shares a table that this one has left.</summary>
     public static string OfLeftHere(string table) =>
-        $"its {table} is a table that this site has stopped sharing. {ChooseEarlierOrLaterTable(table)}";
+        $"the remote site's {table} is a table that this site has stopped sharing. {ChooseEarlierOrLaterTable(table)}";
 
     /// <summary>
     /// The other site has stopped sharing the table that this site has, and shares a later one of that name.
     /// </summary>
     public static string OfLeftThere(string table) =>
-        $"it has stopped sharing the table {table} here, and its {table} is a later one. "
-        + $"{ChooseEarlierOrLaterTable(table)}";
+        $"the remote site has stopped sharing the table {table} here, and its {table} is a newer table of the same "
+        + $"name. {ChooseEarlierOrLaterTable(table)}";
 
     /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
     public static string OfUnrelatedTables(string table) =>
-        $"its {table} and the {table} here are two tables, and each has been shared with other sites. "
-        + $"{ChooseTable(table)}";
+        $"the remote site's {table} and the {table} here are two different tables, and each has been shared with "
+        + $"other sites. {ChooseTable(table)}";
 
     /// <summary>
     /// The other site has just shared its table. This site waits until that one has decided to join the local table.
     /// </summary>
     public static string OfNewcomer(string table, string remoteSite) =>
-        $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
-        + $"{remoteSite} says why";
+        $"the remote site has shared a table {table}, which has not joined the one here yet. If that persists, "
+        + $"'raftctl site list' at {remoteSite} says why";
 
     /// <summary>
     /// The local table has rows from before its current sharing, and this site has shared a table of that name earlier.
@@ -56,9 +56,10 @@ internal static class ShareAdvice
             + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that "
             + "at the other sites";
         return hasSums
-            ? $"the table {table} here has rows from an earlier sharing, whose sums would count twice. {refill}"
-            : $"the table {table} here has rows from an earlier sharing, and rows that were deleted since would come "
-                + $"back. {refill}. To merge the rows all the same, run 'raftctl table join {table}' here";
+            ? $"the table {table} here has rows from an earlier period of sharing, whose sums would count twice. "
+                + $"{refill}"
+            : $"the table {table} here has rows from an earlier period of sharing, and rows that were deleted since "
+                + $"would come back. {refill}. To merge the rows anyway, run 'raftctl table join {table}' here";
     }
 
     /// <summary>
@@ -66,18 +67,17 @@ internal static class ShareAdvice
     /// <paramref name="site"/>, could tell, but has not responded yet.
     /// </summary>
     public static string OfUnreachedSite(string table, string site) =>
-        $"its {table} may be a table that the other sites have dropped, "
-        + $"so this site first synchronizes with {site}: link the two "
-        + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "
-        + $"{table}' here";
+        $"the remote site's {table} may be a table that the other sites have dropped, so this site first synchronizes "
+        + $"with {site}: link the two with 'raftctl site add'. If {site} is unreachable and the table is the "
+        + $"right one, run 'raftctl table join {table}' here";
 
     /// <summary>
     /// The other site and a third one, <paramref name="site"/>, offer different tables of one name. Joining both would
     /// mix their rows.
     /// </summary>
     public static string OfTwoTables(string table, string site) =>
-        $"its {table} and that of {site} are two tables, and this site joins neither until one is left: see 'raftctl "
-        + $"site list' at {site}";
+        $"the remote site's {table} and that of {site} are two different tables, and this site joins neither until "
+        + $"one is left: see 'raftctl site list' at {site}";
 
     /// <summary>
     /// This site talks to no other one: a merge could delete some of its writes, or it was restored and may be a copy
@@ -87,11 +87,12 @@ internal static class ShareAdvice
     public static string OfSuspended(OwnSite site) =>
         site.HasStrandedWrites
             ? $"{site.Name} has run on an older copy of its disks meanwhile, so a merge could delete the writes that "
-                + $"only its present disks have. It talks to no other site. At {site.Name}, stop the writers, save "
-                + "each shared table with 'raftctl row list TABLE --json', and run "
-                + $"'raftctl site name {site.Name}'. Then write again what is missing"
-            : $"{site.Name} was restored from a backup or recovered, and talks to no other site yet. If that cluster "
-                + $"replaces {site.Name}, stop the old one and run 'raftctl site name {site.Name}' at the new one";
+                + $"only its present disks have. Its replication with all other sites is suspended. At {site.Name}, "
+                + "stop the writers, save each shared table with 'raftctl row list TABLE --json', and run 'raftctl "
+                + $"site name {site.Name}'. Then write again what is missing"
+            : $"{site.Name} was restored from a backup or recovered, and its replication with other sites is "
+                + $"suspended. If that cluster replaces {site.Name}, stop the old one and run 'raftctl site name "
+                + $"{site.Name}' at the new one";
 
     /// <summary>
     /// Both tables are shared, and their definitions differ. If their conflict rules (<c>Conflicts</c>) differ, the
@@ -101,10 +102,9 @@ internal static class ShareAdvice
         local.Conflicts == remote.Conflicts
             ? $"both sites have defined the table {table}, and the definitions differ: "
                 + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
-            : $"it shares {table} with the rule {remote.Conflicts.Name()}, "
-                + $"and this site with {local.Conflicts.Name()}: "
-                + $"to follow it, run 'raftctl table unshare {table}', "
-                + $"and then {HowToShare(table, remote, remoteSite)}";
+            : $"the remote site shares {table} with the rule {remote.Conflicts.Name()}, and this site with "
+                + $"{local.Conflicts.Name()}: to follow it, run 'raftctl table unshare {table}', and then "
+                + $"{HowToShare(table, remote, remoteSite)}";
 
     /// <summary>
     /// The advice if one site has left a table, and shares a later one of the same name. Keeping the earlier table

@@ -190,7 +190,7 @@ internal static class SharingChange
             return new ValidationError(
                 "sites",
                 self is null
-                    ? "needs a name for this cluster: run 'raftctl site name NAME' first"
+                    ? "needs a site name for this cluster: run 'raftctl site name NAME' first"
                     : $"must name this site, {self}, too"
             );
         }
@@ -290,8 +290,8 @@ internal static class SharingChange
         {
             return new ValidationError(
                 "sites",
-                "can't end while rows are on leases of this site's clients, since the other sites can't follow "
-                    + "those leases then: revoke the leases first, or unshare the table with --force"
+                "can't be removed while rows are attached to leases of this site's clients, since the other sites "
+                    + "can't track those leases then: revoke the leases first, or unshare the table with --force"
             );
         }
 
@@ -301,8 +301,9 @@ internal static class SharingChange
         {
             return new ValidationError(
                 "home",
-                $"has rows that are written at {self}, and the other sites continue: give them away first with "
-                    + "'raftctl table home'. If no other site has this table any more, unshare it with --force"
+                $"has rows that can be written only at {self}, and the other sites continue to share the table: move "
+                    + "them to another site first with 'raftctl table home'. If no other site has this table any "
+                    + "more, unshare it with --force"
             );
         }
 
@@ -327,8 +328,8 @@ internal static class SharingChange
         return MergeDefinition.HasSums(after) && !isOwner && hasRows
             ? new ValidationError(
                 "sites",
-                $"names {after.Sites[0]} first, and the sums in the rows here would be added to those "
-                    + $"there: drop the table here, and it is copied"
+                $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the "
+                    + "table here, and it will be copied from that site"
             )
             : null;
     }
@@ -371,8 +372,8 @@ internal static class SharingChange
             ? null
             : new ValidationError(
                 "sites",
-                $"names {before.Sites[0]} first, where the table is defined: change it there, "
-                    + $"and the others follow. If that site is lost for good, add force=true"
+                $"names {before.Sites[0]} first, so that site owns the table's definition: change it there, and the "
+                    + "others follow. If that site is lost permanently, add force=true"
             );
     }
 

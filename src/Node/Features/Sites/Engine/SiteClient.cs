@@ -162,7 +162,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         {
             return new LinkException(
                 LinkReason.Unreachable,
-                $"its address returns {(int)response.StatusCode} {response.ReasonPhrase}, and not as a node does"
+                $"the remote site's address returns {(int)response.StatusCode} {response.ReasonPhrase}, which is not "
+                    + "the response of a RaftCluster node"
             );
         }
 
@@ -170,18 +171,21 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         var detail = problem.RootElement.GetProperty("detail").GetString();
         return (response.StatusCode, problem.RootElement.GetProperty("code").GetString()) switch
         {
-            (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
+            (_, "no-such-resource") => new(
+                LinkReason.Version,
+                "the remote site runs a version without shared tables: upgrade it"
+            ),
             (_, "unauthenticated" or "forbidden") => new(
                 LinkReason.Refused,
-                $"it rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, "
+                $"the remote site rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, "
                     + $"and put the line '{site} TOKEN' into the file of --site-tokens here"
             ),
-            (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it rejects the request: {detail}"),
+            (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"the remote site rejects the request: {detail}"),
             (>= HttpStatusCode.InternalServerError, _) => new(
                 LinkReason.Unreachable,
-                $"it can't respond now: {detail}"
+                $"the remote site can't respond now: {detail}"
             ),
-            _ => new(LinkReason.Refused, $"it rejects the request: {detail}"),
+            _ => new(LinkReason.Refused, $"the remote site rejects the request: {detail}"),
         };
     }
 }

@@ -36,7 +36,8 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         && SitePageBuilder
             .SharedTables(rows, local.Definitions)
             .Any(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
-            ? "this site writes the rows whose home it is only once it has caught up with all other sites"
+            ? "this site can't write the rows for which it is the home site until it has caught up with all other "
+                + "sites"
             : null;
 
     private string? WhyBehind(SiteRow site, bool isStandby)
@@ -70,6 +71,6 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         // Anybody may read this, so it names no table.
         return link.Copying is null
             ? $"this site is {(long)link.Lag(local.Time).TotalSeconds} s behind {site.Name}"
-            : $"this site copies tables from {site.Name}";
+            : $"this site is still copying tables from {site.Name}";
     }
 }

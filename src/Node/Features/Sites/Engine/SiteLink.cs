@@ -274,8 +274,8 @@ internal sealed class SiteLink
         using var rows = _local.Store.Read();
         return (
             OwnSite.Read(rows)
-                ?? throw new LinkException(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
-            SiteRow.Read(rows, _name) ?? throw new LinkException(LinkReason.Starting, "it was removed")
+                ?? throw new LinkException(LinkReason.Here, "this site has no name: run 'raftctl site name NAME'"),
+            SiteRow.Read(rows, _name) ?? throw new LinkException(LinkReason.Starting, "the remote site was removed")
         );
     }
 }

@@ -64,8 +64,8 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         {
             throw new LinkException(
                 LinkReason.Version,
-                $"it sends changes in format {format}, and this site reads format {accepted}: upgrade all nodes of "
-                    + $"this site"
+                $"the remote site sends changes in format {format}, and this site reads format {accepted}: upgrade "
+                    + "all nodes of this site"
             );
         }
 
@@ -85,5 +85,6 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         return new SitePage(head, Changes: page[(PrefixLength + headLength)..]) { Format = page.Span[0] };
     }
 
-    private static LinkException CutShortError() => new(LinkReason.Malformed, "its response is cut short");
+    private static LinkException CutShortError() =>
+        new(LinkReason.Malformed, "the remote site's response is truncated");
 }

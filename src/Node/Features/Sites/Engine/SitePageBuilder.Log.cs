@@ -109,7 +109,7 @@ internal sealed partial class SitePageBuilder
             {
                 if (from.Position.Revision < _rows.OldestRevision)
                 {
-                    throw new IOException($"the history of revision {from.Position.Revision} was dropped");
+                    throw new IOException($"the history of revision {from.Position.Revision} was compacted");
                 }
 
                 using var iterator = _rows.Changes(from.Position);

@@ -141,7 +141,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         using var limit = new TimeLimit(_confirmationTimeout, local.Time, stop);
         if (await ReadBarrier.WaitAsync(local.Consensus, limit.Token) is null)
         {
-            throw new LinkException(LinkReason.Here, "this cluster commits no writes now");
+            throw new LinkException(LinkReason.Here, "this cluster can't commit writes at the moment");
         }
     }
 

@@ -28,7 +28,10 @@ internal sealed class SiteTokens(string? file)
             var isValidToken = token is { Length: > 0 } && !token.AsSpan().ContainsAnyExceptInRange('!', '~');
             if (line is not null && !isValidToken)
             {
-                throw new LinkException(LinkReason.Here, $"the line of {site} in {file} is not '{site} TOKEN'");
+                throw new LinkException(
+                    LinkReason.Here,
+                    $"the line for {site} in {file} must have the form '{site} TOKEN'"
+                );
             }
 
             return token;

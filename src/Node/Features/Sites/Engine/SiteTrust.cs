@@ -43,12 +43,13 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
     {
         if (certificate is null)
         {
-            return "it shows no certificate";
+            return "the remote site presented no certificate";
         }
 
         if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
         {
-            return $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
+            return $"the remote site's certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, "
+                + $"and not {host}";
         }
 
         // The system's CAs count only if no file names those of the other sites.
@@ -71,7 +72,7 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
                 _serverAuthentication
             );
             return chainErrors is [var first, ..]
-                ? $"its certificate, issued by {certificate.Issuer}, is not trusted "
+                ? $"the remote site's certificate, issued by {certificate.Issuer}, is not trusted "
                     + $"({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
                 : null;
         }

@@ -131,8 +131,9 @@ internal sealed partial class SiteWarnings(
             yield return new SiteWarning(
                 HistoryAhead,
                 site,
-                $"the history of the site {site} is {(long)historyAhead.TotalSeconds} s ahead of its clock, so for as "
-                    + "long its writes win all conflicts. 'raftctl conflict list' shows the versions that lost"
+                $"the latest write timestamp of the site {site} is {(long)historyAhead.TotalSeconds} s ahead of its "
+                    + "clock, so for that long its writes win all conflicts. 'raftctl conflict list' shows the "
+                    + "versions that lost"
             );
         }
     }
@@ -153,11 +154,9 @@ internal sealed partial class SiteWarnings(
         new(
             Gap,
             site,
-            $"the site {site} had dropped changes that were missing here at {time}. "
-                + $"If a row with a ttl was changed and "
-                + "expired there while this site kept it alive, that change is lost, "
-                + "and the row may be gone. To dismiss "
-                + $"this, run 'raftctl site name {self}'"
+            $"the site {site} had compacted changes that were missing here at {time}. If a row with a ttl was changed "
+                + "and expired there while this site kept it alive, that change is lost, and the row may be gone. To "
+                + $"dismiss this, run 'raftctl site name {self}'"
         );
 
     /// <summary>

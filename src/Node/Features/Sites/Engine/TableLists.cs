@@ -76,7 +76,7 @@ internal sealed class TableLists
                 cachedByReceiver
                 ?? throw new LinkException(
                     LinkReason.Malformed,
-                    "it sends changes of a list of tables that it never sent"
+                    "the remote site sent an update to a table list that it never sent"
                 );
             head = head with
             {

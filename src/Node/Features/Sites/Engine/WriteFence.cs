@@ -68,7 +68,7 @@ internal static class WriteFence
     {
         if (!shown.All(IsValid))
         {
-            throw new LinkException(LinkReason.Malformed, "it reports a failover that is not valid");
+            throw new LinkException(LinkReason.Malformed, "the remote site reports an invalid failover");
         }
 
         // A site ends its failover with a site that it does not know. So a new cluster waits for that link.

@@ -160,7 +160,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         // The text of each reply continues an error message, such as "the row is written at the site B, …".
         if (site.IsSuspended)
         {
-            return new HomeReply(HomeOutcome.Unsent, "to which this restored site does not talk yet");
+            return new HomeReply(HomeOutcome.Unsent, "to which this site's link is suspended after a restore");
         }
 
         var why = "it does not respond in time";
@@ -189,7 +189,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 if (response.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
                 {
                     // The client's token was accepted here. It is this site's token that lacks rights.
-                    return new HomeReply(HomeOutcome.Unsent, "which rejects this one's token: see --site-tokens");
+                    return new HomeReply(HomeOutcome.Unsent, "which rejects this site's token: see --site-tokens");
                 }
 
                 if (response.StatusCode >= HttpStatusCode.InternalServerError)

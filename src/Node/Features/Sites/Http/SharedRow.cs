@@ -28,7 +28,11 @@ internal static class SharedRow
         }
 
         return call.RejectAsync(
-            Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve")
+            Problem.Malformed(
+                "conflicts",
+                "conflicts applies only to reads: in a write, send the context of the versions to replace as "
+                    + "Raft-Resolve"
+            )
         );
     }
 
@@ -38,7 +42,7 @@ internal static class SharedRow
         var removes = HttpMethods.IsDelete(call.Method);
         if (problem is null && !removes && !HttpMethods.IsPut(call.Method))
         {
-            problem = Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with PUT and DELETE");
+            problem = Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve is allowed only with PUT and DELETE");
         }
 
         // A delete has no body. Its null value makes the resolution remove the row.

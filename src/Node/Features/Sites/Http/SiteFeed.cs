@@ -37,8 +37,8 @@ internal static class SiteFeed
             SitePath.Read(call, out var name)
             ?? digestProblem
             ?? call.Query.RejectUnknown("copy", "after", "from", "at", "id", "lineage", "digest")
-            ?? Require(from is not null, "from", "a revision, from 1 on")
-            ?? Require(at is not null, "at", "a revision, from 1 on")
+            ?? Require(from is not null, "from", "a revision of at least 1")
+            ?? Require(at is not null, "at", "a revision of at least 1")
             ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
             ?? Require(firstId is null || SiteIds.Read(firstId) is not null, "lineage", "16 hexadecimal digits")
             ?? Require(
@@ -49,7 +49,7 @@ internal static class SiteFeed
             ?? Require(
                 after.Length < MaxBookmarkLength && Base64.IsValid(after),
                 "after",
-                "the position at which the page before ended, in base64"
+                "the position at which the previous page ended, in base64"
             );
         var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(firstId), AcceptedBy(call));
         if (problem is not null)
@@ -89,7 +89,7 @@ internal static class SiteFeed
     }
 
     private static Problem? Require(bool holds, string parameter, string form) =>
-        holds ? null : Problem.Malformed(parameter, $"{parameter} is {form}");
+        holds ? null : Problem.Malformed(parameter, $"{parameter} must be {form}");
 
     /// <summary>Sends a page. <c>Rest</c> has the further chunks of a long transaction, or is null.</summary>
     public static ValueTask WriteResponseAsync(Call call, SitePageRead read)

@@ -131,19 +131,20 @@ internal static class SiteList
 
 [Described(Name = "Sites")]
 internal sealed record SitesBody(
-    [Described("This cluster's name among them; null before it has one.")]
+    [Described("This cluster's site name; null if it has none yet.")]
     [property: JsonIgnore(Condition = Never)]
         string? Name,
-    [Described("The first id of this site, which a restore keeps.")]
+    [Described("The original id of this site, which a restore keeps.")]
     [property: JsonIgnore(Condition = Never)]
         string? Lineage,
-    [Described("The version of the leader's program.")] string Version,
-    [Described("Rows of shared tables that have several versions.")] long Conflicts,
-    [Described("Versions that lost, and are kept to be read.")] long Lost,
-    [Described("For how long history is retained for a site that is away.")] long BacklogLimitMs,
+    [Described("The software version of the leader.")] string Version,
+    [Described("Rows of shared tables that have conflicting versions.")] long Conflicts,
+    [Described("Row versions that lost a conflict, and are kept for inspection.")] long Lost,
+    [Described("For how long history is retained for a site that is unreachable.")] long BacklogLimitMs,
     [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
-    [Described("The newest format of changes that this site takes: 3 from state version 6 on.")] int Format,
-    [Described("Risks for shared rows that stop no link, each with what to do.")] IReadOnlyList<string> Warnings,
+    [Described("The newest replication format that this site accepts: 3 from state version 6 on.")] int Format,
+    [Described("Warnings about risks to shared rows that do not stop replication, each with a remedy.")]
+        IReadOnlyList<string> Warnings,
     [Described("The tables whose sharing has ended in the last 24 hours.")] UnsharedTableBody[] Unshared,
     [Described("The failovers between sites that have not ended.")] SiteFailoverBody[] Failovers,
     [Described("Why the check 'sites' of /readyz fails; null if it passes.")]
@@ -155,11 +156,14 @@ internal sealed record SitesBody(
 internal sealed record SiteFailoverBody(
     [Described("The site that is or becomes a standby.")] string Site,
     [Described("The site that takes over.")] string To,
-    [Described("How far it is. A failover rests in standby until its failback.", Words = typeof(FailoverPhase))]
+    [Described(
+        "The failover's phase. It stays in the phase standby until the failback.",
+        Words = typeof(FailoverPhase)
+    )]
         string Phase,
     bool Forced,
-    [Described("When it was requested.")] DateTimeOffset At,
-    [Described("Why the phase does not advance; null if nothing holds it.")]
+    [Described("When the failover was requested.")] DateTimeOffset At,
+    [Described("Why the phase does not advance; null if nothing blocks it.")]
     [property: JsonIgnore(Condition = Never)]
         string? Waits
 );
@@ -167,29 +171,36 @@ internal sealed record SiteFailoverBody(
 internal sealed record UnsharedTableBody(
     string Table,
     [Described("When the sharing ended at this site.")] DateTimeOffset At,
-    [Described("Whether a definition ended it by omitting sites, and none has stated them since.")] bool Implied
+    [Described(
+        "Whether the sharing ended because a table definition omitted sites, and no later definition has specified "
+            + "them."
+    )]
+        bool Implied
 );
 
 internal sealed record SiteBody(
     string Name,
     IReadOnlyList<string> Urls,
-    [Described("The tables that are shared with it.")] IReadOnlyList<string> Tables,
-    [Described("The tables among those that it knows of but does not share.")] IReadOnlyList<string> Refused,
+    [Described("The tables that are shared with the remote site.")] IReadOnlyList<string> Tables,
+    [Described("Those of the shared tables that the remote site knows of but does not share.")]
+        IReadOnlyList<string> Refused,
     [Described("The id of that cluster; null until the first contact.")]
     [property: JsonIgnore(Condition = Never)]
         string? Id,
-    [Described("Its first id; null until the first contact.")]
+    [Described("The remote site's original id, which a restore keeps; null until the first contact.")]
     [property: JsonIgnore(Condition = Never)]
         string? Lineage,
     [Described("The time since the last contact; absent before that.")] long? HeardMsAgo,
-    [Described("How far its clock is ahead; absent until the first contact.")] long? ClockOffsetMs,
-    [Described("The version of its program; absent until the first contact.")] string? Version,
-    [Described("The newest format of changes that it takes; 1 until the first contact.")] int Format,
-    [Described("How many of its revisions are not here yet.")] long Behind,
-    [Described("For how long changes from it have been missing here.")] long LagMs,
-    [Described("How many revisions of this cluster it has not confirmed.")] long Backlog,
-    [Described("The age of the oldest of them.")] long BacklogMs,
-    [Described("The table that is being copied from it.")] [property: JsonIgnore(Condition = Never)] string? Copying,
+    [Described("How far the remote site's clock is ahead; absent until the first contact.")] long? ClockOffsetMs,
+    [Described("The remote site's software version; absent until the first contact.")] string? Version,
+    [Described("The newest replication format that the remote site accepts; 1 until the first contact.")] int Format,
+    [Described("How many of the remote site's revisions have not been replicated here yet.")] long Behind,
+    [Described("Replication lag: how long changes from the remote site have been missing here.")] long LagMs,
+    [Described("How many revisions of this cluster the remote site has not confirmed.")] long Backlog,
+    [Described("The age of the oldest revision that the remote site has not confirmed.")] long BacklogMs,
+    [Described("The table that is being copied from the remote site.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Copying,
     [Described("Why the link is stalled; null while it works.")]
     [property: JsonIgnore(Condition = Never)]
         string? Waits,
@@ -201,13 +212,13 @@ internal sealed record SiteBody(
 
 internal sealed record SiteComparisonBody(
     [Described("The number of the last comparison that has begun here; 0 for none.")] long Round,
-    [Described("The number of the last one that has begun at the other site.")] long RoundThere,
+    [Described("The number of the last comparison that has begun at the other site.")] long RoundThere,
     [Described("How many rows were found to differ, at either site, and are not known to be repaired.")] long Differing,
-    [Described("Whether the other site's version compares, too.")] bool IsMutual,
-    [Described("What this site lacked in its last comparison.")]
+    [Described("Whether the other site runs a version that also compares rows.")] bool IsMutual,
+    [Described("The result of this site's last comparison: the rows that it lacked.")]
     [property: JsonIgnore(Condition = Never)]
         ComparedRowsBody? Here,
-    [Described("What the other site lacked in its last one.")]
+    [Described("The result of the other site's last comparison: the rows that it lacked.")]
     [property: JsonIgnore(Condition = Never)]
         ComparedRowsBody? There
 );
@@ -215,10 +226,10 @@ internal sealed record SiteComparisonBody(
 internal sealed record ComparedRowsBody(
     [Described("The number of that comparison.")] long Round,
     [Described("How many rows and tombstones were compared.")] long Rows,
-    [Described("How many of them differed, and were repaired.")] long Repaired,
-    [Described("How many still differ.")] long Left,
+    [Described("How many rows differed, and were repaired.")] long Repaired,
+    [Described("How many rows still differ.")] long Left,
     [Described("How many tables that one site shares with the other were not compared.")] int Skipped,
-    [Described("The first ten of them.")] SkippedTableBody[] SkippedTables
+    [Described("The first ten tables that were not compared.")] SkippedTableBody[] SkippedTables
 );
 
-internal sealed record SkippedTableBody(string Table, [Described("Why it was not compared.")] string Why);
+internal sealed record SkippedTableBody(string Table, [Described("Why the table was not compared.")] string Why);

@@ -58,20 +58,20 @@ internal static class SitePut
         {
             return new ValidationError(
                 "",
-                "is {\"urls\":[\"http://host:port\"]} for another site, {\"own\":true} or {\"join\":\"TABLE\"}"
+                "must be {\"urls\":[\"http://host:port\"]} for another site, {\"own\":true} or {\"join\":\"TABLE\"}"
             );
         }
 
         var reader = new ObjectReader(json);
         if (reader.Optional("own") is { ValueKind: not JsonValueKind.True })
         {
-            reader.Fail("own", "is true");
+            reader.Fail("own", "must be true");
         }
 
         tableToJoin = reader.Text("join");
         if (tableToJoin is not null && !TableNames.IsValid(tableToJoin))
         {
-            reader.Fail("join", $"is the name of a table: {TableNames.Form}");
+            reader.Fail("join", $"must be the name of a table: {TableNames.Form}");
         }
 
         urls = reader.Parse("urls", ReadUrls, absent: urls);
@@ -84,7 +84,7 @@ internal static class SitePut
         urls = [];
         if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 0 or > MaxUrls)
         {
-            return new ValidationError("", $"is a list of 1 to {MaxUrls} addresses of the site's nodes");
+            return new ValidationError("", $"must be a list of 1 to {MaxUrls} addresses of the site's nodes");
         }
 
         var read = ImmutableArray.CreateBuilder<Uri>();
@@ -98,7 +98,10 @@ internal static class SitePut
                 || url.UserInfo.Length > 0
             )
             {
-                return new ValidationError(JsonPaths.Item("", read.Count), "is no address of a node: http://host:port");
+                return new ValidationError(
+                    JsonPaths.Item("", read.Count),
+                    "is not a valid node address: expected http://host:port"
+                );
             }
 
             read.Add(url);

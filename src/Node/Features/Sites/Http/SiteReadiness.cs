@@ -32,7 +32,7 @@ internal static class SiteReadiness
 
         return asksLeader && call.Api.Consensus.Status.Leader is { } leader
             ? new(Name, await AskAsync(call, leader))
-            : new(Name, "only the leader knows the links");
+            : new(Name, "only the leader knows the state of the links to other sites");
     }
 
     private static async ValueTask<string?> AskAsync(Call call, Member leader)
@@ -45,7 +45,8 @@ internal static class SiteReadiness
             var failure = Array.Find(lines, static line => line.StartsWith(Failed, StringComparison.Ordinal));
             return lines.Contains(Passed)
                 ? null
-                : failure?[Failed.Length..] ?? $"the leader, {leader.Id}, does not report the links";
+                : failure?[Failed.Length..]
+                    ?? $"the leader, {leader.Id}, does not report the state of the links to other sites";
         }
         catch (Exception failed)
             when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)

@@ -23,7 +23,13 @@ internal static class SiteSpec
     private static readonly Schema _newSite = Named(
         "NewSite",
         OneOf(
-            ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MaxUrls), "The HTTP APIs of its nodes."))
+            ObjectOf(
+                    Required(
+                        "urls",
+                        ArrayOf(Url).Between(1, SitePut.MaxUrls),
+                        "The URLs of the HTTP APIs of the site's nodes."
+                    )
+                )
                 .Closed(),
             ObjectOf(Required("own", Exactly(true), "Makes the name in the path this cluster's own site name."))
                 .Closed(),
@@ -77,7 +83,8 @@ internal static class SiteSpec
         new("compareSite", "Starts a comparison of the rows shared with a site, which repairs differences.")
         {
             Description =
-                "It does not wait. The comparison has ended when both sites report a result for its round number.",
+                "The request returns immediately. The comparison has ended when both sites report a result for its "
+                + "round number.",
             Parameters = [_name, RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
             Responses =
             [
@@ -87,13 +94,19 @@ internal static class SiteSpec
         };
 
     public static EndpointSpec FailOver() =>
-        new("failOverSite", "Makes a site a standby, and moves its homes and definitions to this one.")
+        new(
+            "failOverSite",
+            "Fails a site over to this one: it becomes a standby, and this site takes over writing its rows and "
+                + "owning its table definitions."
+        )
         {
-            Description = "It does not wait. This site serves once the list of sites shows the phase `standby`.",
+            Description =
+                "The request returns immediately. This site serves writes once the list of sites shows the phase "
+                + "`standby`.",
             Parameters =
             [
                 _name,
-                InQuery("force", Bool, "Takes over without that site's last writes."),
+                InQuery("force", Bool, "Takes over without waiting for that site's last writes."),
                 .. RequestHeaders.OfWrites,
             ],
             Responses =
@@ -105,9 +118,15 @@ internal static class SiteSpec
         };
 
     public static EndpointSpec FailBack() =>
-        new("failBackSite", "Gives a standby its homes and definitions back, once it has caught up.")
+        new(
+            "failBackSite",
+            "Fails back to a standby site: once it has caught up, it again writes its rows and owns its table "
+                + "definitions."
+        )
         {
-            Description = "It does not wait. That site serves once its failover has left the list of sites.",
+            Description =
+                "The request returns immediately. That site serves writes once its failover has left the list of "
+                + "sites.",
             Parameters = [_name, .. RequestHeaders.OfWrites],
             Responses =
             [
@@ -131,10 +150,10 @@ internal static class SiteSpec
                 ),
                 InQuery("copy", Text, "A shared table to read page by page instead."),
                 InQuery("at", Long.AtLeast(1), "With copy: the revision at which the table is read."),
-                InQuery("after", Text, "With copy: the position at which the page before ended, in base64."),
+                InQuery("after", Text, "With copy: the position at which the previous page ended, in base64."),
                 InQuery("digest", Bool, "With copy: a hash of the page's rows is sent in their place."),
                 InQuery("id", Text, "The id of the calling site: 16 hexadecimal digits."),
-                InQuery("lineage", Text, "Its first id, which a restore keeps."),
+                InQuery("lineage", Text, "The calling site's original id, which a restore keeps."),
                 RequestHeaders.Wait,
                 RequestHeaders.Session,
             ],

@@ -76,7 +76,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         var key = secret is null ? null : PushSecrets.ParseKey(secret);
         if (secret is not null && key is null)
         {
-            reader.Fail("secret", $"is not {PushSecrets.Form}; leave it out to have one made");
+            reader.Fail("secret", $"must be {PushSecrets.Form}; omit it to have one generated");
         }
 
         return key;
@@ -109,7 +109,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
             {
                 return new ValidationError(
                     JsonPaths.Member("push.headers", name),
-                    "is null, but no value is stored for this host"
+                    "is null, which keeps the stored value, but no value is stored for this host"
                 );
             }
 
@@ -127,10 +127,10 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         {
             _ when text is null => "is missing",
             _ when text.Length > MaxTextLength => $"has more than {MaxTextLength} characters",
-            not { Scheme: "http" or "https", Host.Length: > 0 } => "is no address that begins with https:// or http://",
-            _ when text.Any(static character => character <= ' ') => "has a blank or a control character",
+            not { Scheme: "http" or "https", Host.Length: > 0 } => "must be a URL that begins with https:// or http://",
+            _ when text.Any(static character => character <= ' ') => "has a space or a control character",
             { UserInfo.Length: > 0 } => "has a user or a password, which responses would show: put them into headers",
-            { Fragment.Length: > 0 } => "has a fragment, which no request carries",
+            { Fragment.Length: > 0 } => "has a fragment, which is never sent in an HTTP request",
             _ => null,
         };
         if (error is not null)
@@ -151,7 +151,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
 
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() > MaxHeaders)
         {
-            reader.Fail("headers", $"is no object with at most {MaxHeaders} names and their values");
+            reader.Fail("headers", $"must be an object with at most {MaxHeaders} names and their values");
             return headers;
         }
 
@@ -166,7 +166,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
             )
             {
                 // The name is not echoed, because it may be a whole header line with its secret.
-                reader.Fail("headers", "has a name that no header can have: letters, digits and '-' are expected");
+                reader.Fail("headers", "has an invalid header name: letters, digits and '-' are expected");
             }
             else if (Check(header, value) is { } error)
             {
@@ -174,7 +174,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
             }
             else if (!headers.TryAdd(header.Name, value?.Trim()))
             {
-                reader.Fail(JsonPaths.Member("headers", header.Name), "is stated twice");
+                reader.Fail(JsonPaths.Member("headers", header.Name), "is specified twice");
             }
         }
 
@@ -191,7 +191,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
                     || _reservedPrefixes.Any(prefix =>
                         header.Name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)
                     ) => "is a header that the node sets itself",
-            null => header.Value.ValueKind == JsonValueKind.Null ? null : "is no string",
+            null => header.Value.ValueKind == JsonValueKind.Null ? null : "must be a string",
             { Length: > MaxTextLength } => $"has more than {MaxTextLength} characters",
             _ when value.AsSpan().ContainsAnyExceptInRange(' ', '~') =>
                 "has a line break, or another character that is not printable ASCII",

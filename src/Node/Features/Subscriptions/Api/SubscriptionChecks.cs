@@ -101,7 +101,8 @@ internal static class SubscriptionChecks
         return from is > 0 and var first && !EventRenderer.HasRevision(rows, first)
             ? new Problem(
                 ProblemCode.Compacted,
-                $"revision {first} was compacted; the oldest that can be delivered is {oldest + 1}, and 0 is all rows",
+                $"revision {first} was compacted; the oldest that can be delivered is {oldest + 1}, and 0 delivers "
+                    + "all rows",
                 "from"
             )
             {

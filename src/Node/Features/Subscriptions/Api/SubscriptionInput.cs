@@ -72,7 +72,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         input = new SubscriptionInput(definition, from, push) { Owner = reader.Text("owner") };
         if (input.Owner is { } owner && !TokenName.IsValid(owner))
         {
-            reader.Fail("owner", $"is no name of a token: {TokenName.Form}");
+            reader.Fail("owner", $"is not a valid token name: {TokenName.Form}");
         }
 
         // This records an error for any member that was not read above.
@@ -158,15 +158,15 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         {
             { Table: { } table } when SystemTables.IsSystem(table) => new(
                 "table",
-                "is one of the cluster's own tables, which no subscription covers: follow /v1/changes"
+                "is a system table, which can't be subscribed to: follow /v1/changes instead"
             ),
             { Table: { } table } when !TableNames.IsValid(table) => new(
                 "table",
-                $"is no name of a table: {TableNames.Form}"
+                $"is not a valid table name: {TableNames.Form}"
             ),
             { Table: null or TableNames.KeyValue } when columnMember is not null => new(
                 columnMember,
-                "is about columns: it needs table, and one other than kv"
+                "refers to columns, so table must be set to a table other than kv"
             ),
             _ when Encoding.UTF8.GetByteCount(definition.Prefix) > FieldLimits.MaximumKeyLength => new(
                 "prefix",
@@ -174,8 +174,11 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             ),
             { On.IsEmpty: true } => new("on", "is empty: leave it out for all changes"),
             { By: "" } => new("by", "is empty: leave it out to keep the order of each row"),
-            { By: not null, HasTotalOrder: true } => new("by", "does not go with the order total"),
-            { Push: null, Format: not EventFormat.Json } => new("format", "needs push: workers take plain JSON"),
+            { By: not null, HasTotalOrder: true } => new("by", "can't be combined with the order total"),
+            { Push: null, Format: not EventFormat.Json } => new(
+                "format",
+                "applies only to webhooks (push): workers receive plain JSON"
+            ),
             { KeyColumn: true, Format: not EventFormat.Debezium } => new("keyColumn", "needs the format debezium"),
             _ => null,
         };
@@ -197,7 +200,8 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         return Math.Max(0, Array.IndexOf(words, word));
     }
 
-    private static string NoneOf(string word, string[] words) => $"is one of {string.Join(", ", words)}, not '{word}'";
+    private static string NoneOf(string word, string[] words) =>
+        $"must be one of {string.Join(", ", words)}, not '{word}'";
 
     private static TimeSpan TimeOf(string text) => Duration.TryParse(text, out var time) ? time : default;
 
@@ -205,9 +209,9 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     {
         if (!Measures.TryReadTime(text, out time))
         {
-            return $"is no time: {Duration.Syntax}";
+            return $"is not a valid duration: {Duration.Syntax}";
         }
 
-        return time < min || time > max ? $"is not from {Duration.Format(min)} to {Duration.Format(max)}" : null;
+        return time < min || time > max ? $"must be from {Duration.Format(min)} to {Duration.Format(max)}" : null;
     }
 }

@@ -155,7 +155,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             ? null
             : new Problem(
                 ProblemCode.Forbidden,
-                $"a hold of more than {Duration.Format(maximum)} needs a token that may write the subscription's rows",
+                $"a hold (history retention) of more than {Duration.Format(maximum)} needs a token that may write the "
+                    + "subscription's rows",
                 "hold"
             );
     }
@@ -170,7 +171,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         if (!CanStoreOwnerAndStart(request))
         {
-            const string Detail = "subscriptions have owners once 'raftctl upgrade finish' has run; nothing was done";
+            const string Detail =
+                "subscriptions can have owners only after 'raftctl upgrade finish' has run; nothing was done";
             return new Problem(ProblemCode.NotSupported, Detail, "owner");
         }
 
@@ -229,7 +231,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         {
             return new Problem(
                 ProblemCode.Conflict,
-                $"a cluster has at most {SubscriptionManager.MaxSubscriptions} subscriptions: delete one"
+                $"a cluster may have at most {SubscriptionManager.MaxSubscriptions} subscriptions: delete one"
             );
         }
 
@@ -239,7 +241,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         {
             return new Problem(
                 ProblemCode.Conflict,
-                $"a token that only reads may own no more subscriptions than the {free} that stay free: delete one"
+                "a read-only token can't create a subscription when it already owns at least as many as the cluster "
+                    + $"has free ({free}): delete one"
             );
         }
 
@@ -278,7 +281,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         var rejection = node.Get<SubscriptionManager>().Pusher is { } pusher
             ? pusher.ValidateTarget(push.Target)
-            : "this node sends no webhooks";
+            : "this node can't send webhooks";
         if (rejection is not null)
         {
             return Problem.Malformed("push.url", rejection);

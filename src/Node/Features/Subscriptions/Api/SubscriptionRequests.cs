@@ -89,7 +89,10 @@ internal static class SubscriptionRequests
                 await subscription.Saver.ReplayLettersAsync(cancellation) switch
                 {
                     true => await SaveChangeAsync(request, subscription, cancellation),
-                    false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
+                    false => Overloaded(
+                        "there is not enough memory for a replay, because the unfinished events of all subscriptions "
+                            + "use it up"
+                    ),
                     // The call was cancelled, or this node no longer serves the subscription. Try again.
                     null => null,
                 },

@@ -226,7 +226,10 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
 
         if (PushSecrets.Read(rows, Name) is not { } secrets)
         {
-            return new Problem(ProblemCode.Conflict, $"subscription '{Name}' has no secret: only a push has one");
+            return new Problem(
+                ProblemCode.Conflict,
+                $"subscription '{Name}' has no secret: only a webhook (push) subscription has one"
+            );
         }
 
         GeneratedKey = key is null ? PushSecrets.NewKey() : null;

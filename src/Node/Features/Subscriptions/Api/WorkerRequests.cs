@@ -146,9 +146,8 @@ internal static class WorkerRequests
             if (unclaimed is { } position)
             {
                 return Conflict(
-                    $"claim {claim} does not hold event {subscription.Ids.Of(position)}: the claim ran out, "
-                        + $"gave the event back, "
-                        + "or never had it; nothing was settled"
+                    $"claim {claim} does not hold event {subscription.Ids.Of(position)}: the claim expired, released "
+                        + "the event, or never had it; nothing was settled"
                 );
             }
 
@@ -191,7 +190,7 @@ internal static class WorkerRequests
             // Extend returns how many events the claim holds, which is 0 if it has ended.
             return subscription.Ledger.Change(ledger => ledger.Extend(claim)) is > 0 and var open
                 ? new ClaimUpdated(claim, open, subscription.Definition.ClaimFor)
-                : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
+                : Conflict($"claim {claim} has ended: it expired, or all its events are settled");
         }
     }
 
@@ -250,7 +249,7 @@ internal static class WorkerRequests
         var claim = reader.Integer("claim", min: 1, max: long.MaxValue);
         if (claim is null)
         {
-            reader.Fail("claim", "is missing: the number that take returned");
+            reader.Fail("claim", "is missing: specify the claim number that take returned");
         }
 
         return claim ?? 0;
@@ -262,14 +261,14 @@ internal static class WorkerRequests
             : new(
                 new Problem(
                     ProblemCode.Conflict,
-                    $"subscription '{subscription.Name}' pushes its events: it has no workers"
+                    $"subscription '{subscription.Name}' pushes its events to a webhook, so workers can't take them"
                 )
             );
 
     // Claims are numbered in ascending order, so one beyond the last was never given.
     private static Result.Rejected? RejectUnknownClaim(Subscription subscription, long claim) =>
         claim > subscription.Ledger.Change(static ledger => ledger.LastClaim)
-            ? Conflict($"subscription '{subscription.Name}' has never given claim {claim}")
+            ? Conflict($"subscription '{subscription.Name}' has never issued claim {claim}")
             : null;
 
     private static Result.Rejected Conflict(string detail) => new(new Problem(ProblemCode.Conflict, detail, "claim"));

@@ -40,7 +40,7 @@ internal sealed class EventIds(ulong history, IStateMachine store, string? name)
             || !long.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out var position)
         )
         {
-            return "is no id of an event: one looks like 812-0-3f9c07d2a41be655";
+            return "is not a valid event id: an id looks like 812-0-3f9c07d2a41be655";
         }
 
         eventPosition = new EventPosition(revision, position);
@@ -65,7 +65,7 @@ internal sealed class EventIds(ulong history, IStateMachine store, string? name)
         var suffix = SuffixAt(eventPosition);
         return id.EndsWith($"-{suffix}", StringComparison.Ordinal)
             ? null
-            : $"is of another subscription or cluster, or from before a restore: that id ends in {suffix} here";
+            : $"is from another subscription or cluster, or from before a restore: that id ends in {suffix} here";
     }
 
     // A revision from before state version 7 has the timeline 0, and so keeps the suffix that it had then.

@@ -88,7 +88,7 @@ internal sealed partial class Ledger
             }
 
             var cause = pending.Why ?? (pending == head ? "an attempt failed" : "it waited behind a failing event");
-            pending.Why = Shorten($"the hold ran out: {cause}");
+            pending.Why = Shorten($"the history retention (hold) expired: {cause}");
             pending.IsHistoryExpiring = true;
             QueueDeadLetter(pending);
             // Save the event's state with the progress, because reading it again from history would lose that.

@@ -148,7 +148,7 @@ internal sealed partial class Ledger
             var claim = _expiries.Min.Claim;
             var events = EventsOfClaim(claim);
             var failedAlone = events.Count == 1;
-            events.ForEach(pending => Fail(pending, "the claim ran out", after: TimeSpan.Zero, failedAlone));
+            events.ForEach(pending => Fail(pending, "the claim expired", after: TimeSpan.Zero, failedAlone));
             EndClaim(claim);
         }
 
@@ -247,7 +247,7 @@ internal sealed partial class Ledger
                 continue;
             }
 
-            Fail(pending, verdict.Why ?? "a worker gave it back", verdict.After);
+            Fail(pending, verdict.Why ?? "a worker reported a failure", verdict.After);
         }
 
         open = CountOpenAndEndIfEmpty(claim);

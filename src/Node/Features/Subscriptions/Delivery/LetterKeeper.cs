@@ -24,7 +24,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
     /// <summary>The maximum number of dead letters that one transaction writes, and that it removes.</summary>
     public const int MaxPerTransaction = 200;
 
-    private const string HowToResume = "replay or discard them, and resume it";
+    private const string HowToResume = "replay or discard them, and resume the subscription";
 
     // Counts the stored dead letters and those that are being written.
     private readonly LetterTally _tally = new(
@@ -233,7 +233,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
             changeBytes,
             At: services.Time.GetUtcNow(),
             Attempts: pending.Attempts,
-            Why: pending.Why ?? "its attempts ran out"
+            Why: pending.Why ?? "all delivery attempts failed"
         );
 
     /// <summary>
@@ -263,7 +263,7 @@ internal sealed class LetterKeeper(Subscription subscription, SubscriptionServic
         var fits = _tally.Count < factor * DeadLetters.MaxCount && _tally.Bytes < factor * DeadLetters.MaxBytes;
         if (!fits)
         {
-            ledger.PauseFor($"it has as many dead letters as it may: {HowToResume}");
+            ledger.PauseFor($"it has reached its limit of dead letters: {HowToResume}");
         }
 
         return fits;

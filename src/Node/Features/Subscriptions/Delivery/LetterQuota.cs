@@ -72,7 +72,7 @@ internal sealed class LetterQuota
             var owned = _tallies.Values.Where(letters => letters.Owner == tally.Owner).ToList();
             if (owned.Sum(static letters => letters.StoredBytes) >= DeadLetters.MaxBytes)
             {
-                return $"the subscriptions of the token '{tally.Owner}' have as many dead letters as a token may";
+                return $"the subscriptions of the token '{tally.Owner}' have reached a token's limit of dead letters";
             }
 
             // A subscription to all tables counts in full against each. The comparison with a null quota is false.
@@ -81,7 +81,7 @@ internal sealed class LetterQuota
                 .Sum(static letters => letters.StoredBytes);
             if (tally.Owner is not null && ofTable >= tableQuota)
             {
-                return $"the dead letters of the token '{tally.Owner}' are as long as the quota of {table}";
+                return $"the dead letters of the token '{tally.Owner}' have reached the size of the quota of {table}";
             }
 
             tally.Add(1, bytes);

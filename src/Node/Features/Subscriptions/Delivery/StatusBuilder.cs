@@ -71,7 +71,7 @@ internal static class StatusBuilder
         var next = status.Next;
         if (next == SubscriptionProgress.Unknown.Next)
         {
-            const string Reason = "the backup does not record its position at the restored revision";
+            const string Reason = "the backup does not record the subscription's position at the restored revision";
             return status with { State = SubscriptionState.Lost, Reason = Reason, Held = null };
         }
 

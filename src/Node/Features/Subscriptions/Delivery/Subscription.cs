@@ -56,7 +56,7 @@ internal sealed class Subscription : IDeliveries
     private const int MaxPushedBytes = 4 * BatchBytes;
 
     private const string RestoredPauseReason =
-        "the cluster was restored or recovered, so finished events may come again under new ids";
+        "the cluster was restored or recovered, so finished events may be delivered again under new ids";
 
     private readonly SubscriptionServices _services;
     private readonly SubscriptionRow _row;
@@ -110,7 +110,8 @@ internal sealed class Subscription : IDeliveries
     /// <summary>The revision of the definition.</summary>
     public long Revision => _row.Row.Revision;
 
-    public PushSecrets Secrets => _secrets ?? throw new InvalidOperationException("only a push has secrets");
+    public PushSecrets Secrets =>
+        _secrets ?? throw new InvalidOperationException("only a webhook subscription has secrets");
 
     public SubscriptionOwner Owner { get; }
 
@@ -222,7 +223,7 @@ internal sealed class Subscription : IDeliveries
     {
         if (Definition.Push is not null && _secrets is null)
         {
-            return "its secret is not in the restored backup: define it again";
+            return "the webhook's secret is not in the restored backup: define the subscription again";
         }
 
         if (

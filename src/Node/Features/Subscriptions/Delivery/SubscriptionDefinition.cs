@@ -203,7 +203,9 @@ internal sealed record SubscriptionDefinition
     private static TimeSpan SecondsOf(int seconds) => TimeSpan.FromSeconds(seconds);
 
     private static TimeSpan TimeOf(string text) =>
-        Duration.TryParse(text, out var time) ? time : throw new ExpectationException($"'{text}' is no stored time");
+        Duration.TryParse(text, out var time)
+            ? time
+            : throw new ExpectationException($"'{text}' is not a valid stored duration");
 }
 
 internal sealed record StoredSubscription(

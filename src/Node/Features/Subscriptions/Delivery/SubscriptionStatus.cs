@@ -21,12 +21,12 @@ internal sealed record SubscriptionStatus
 
     public required JsonElement Definition { get; init; }
 
-    [Described("The token that owns it.")]
+    [Described("The token that owns the subscription.")]
     public string? Owner { get; init; }
 
     public required SubscriptionState State { get; init; }
 
-    [Described("Why it is not active.")]
+    [Described("Why the subscription is not active.")]
     public string? Reason { get; init; }
 
     [Described("The oldest revision with unfinished events, or else the first that was not read.")]
@@ -37,30 +37,33 @@ internal sealed record SubscriptionStatus
     [Described("The unfinished events that the leader has read so far.")]
     public int Open { get; init; }
 
-    [Described("Those that a worker or a request has.")]
+    [Described("The unfinished events that a worker has claimed or a webhook request is delivering.")]
     public int Claimed { get; init; }
 
-    [Described("Those that have failed before.")]
+    [Described("The unfinished events that have failed at least once.")]
     public int Retrying { get; init; }
 
-    [Described("Its dead letters.")]
+    [Described("The number of dead letters.")]
     public int Dead { get; init; }
 
-    [Described("The length of their events.")]
+    [Described("The size of the dead letters' events, in bytes.")]
     public long DeadBytes { get; init; }
 
-    [Described("The oldest revision that it keeps readable, its age, and the age at which that ends.")]
+    [Described(
+        "The oldest revision that the subscription protects from compaction, its age, and the age at which that "
+            + "protection ends."
+    )]
     public HistoryHeld? Held { get; init; }
 
-    [Described("For a lost subscription, the revisions that were dropped.")]
+    [Described("For a lost subscription, the revisions that were compacted.")]
     public MissedRevisions? Missed { get; init; }
 
-    [Described("For how long every attempt has failed.")]
+    [Described("For how long every delivery attempt has failed.")]
     public double? FailingSeconds { get; init; }
 
     public string? LastFailure { get; init; }
 
-    [Described("Counted since this leader loaded this definition.")]
+    [Described("Counted since the current leader loaded the subscription's current definition.")]
     public required AttemptCounts Attempts { get; init; }
 }
 

@@ -97,7 +97,7 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
         using var rows = services.Hub.Store.Read();
         subscription.PauseIfInvalid(rows);
         var (isLost, pause) = subscription.Ledger.Use(ledger => (subscription.Ledger.IsLost, ledger.PauseReason));
-        var reason = isLost ? "history was dropped before it was delivered" : pause;
+        var reason = isLost ? "history was compacted before it was delivered" : pause;
         if (reason is not null && reason != _loggedReason)
         {
             LogStopped(services.Log, subscription.Name, isLost ? "lost" : "paused", reason);

@@ -92,7 +92,10 @@ internal static class SubscriptionCalls
                 // The body must have exactly one of "from" and "dead".
                 if (hasFrom == replaysLetters || word is not (null or "now"))
                 {
-                    reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
+                    reader.Fail(
+                        "from",
+                        "must be a revision, 0 for all rows, or \"now\"; or specify \"dead\":true instead"
+                    );
                 }
 
                 if (reader.Fault is { } fault)
@@ -145,7 +148,10 @@ internal static class SubscriptionCalls
         var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MaxEvents, out var max);
         if (worker?.Length > FieldLimits.MaximumOwnerLength)
         {
-            problem ??= Problem.Malformed("worker", $"worker has at most {FieldLimits.MaximumOwnerLength} characters");
+            problem ??= Problem.Malformed(
+                "worker",
+                $"worker may have at most {FieldLimits.MaximumOwnerLength} characters"
+            );
         }
 
         if ((problem ?? call.Query.RejectUnknown("worker", "most")) is { } error)
@@ -202,7 +208,7 @@ internal static class SubscriptionCalls
     {
         var read = text is not null ? Numbers.Read(text, 1, max) : DefaultCount;
         count = (int)(read ?? 0);
-        return read is null ? Problem.Malformed(name, $"{name} is a whole number from 1 to {max}") : null;
+        return read is null ? Problem.Malformed(name, $"{name} must be a whole number from 1 to {max}") : null;
     }
 
     private static ValueTask WithName(Call call, Func<RequestContext, string, ValueTask> handler) =>
@@ -232,7 +238,7 @@ internal static class SubscriptionCalls
         {
             return Problem.Malformed(
                 "name",
-                $"name is no name of a subscription: {NodeName.Form}, with a letter or a digit first"
+                $"name is not a valid subscription name: {NodeName.Form}, with a letter or a digit first"
             );
         }
 
@@ -242,11 +248,11 @@ internal static class SubscriptionCalls
                 // Condition is the name of the request's conditional header, such as If-Match.
                 { Condition: { } header } when call.IsWrite => Problem.Malformed(
                     header,
-                    $"{header} is about a row; a subscription has no entity tag"
+                    $"{header} applies only to rows; a subscription has no entity tag"
                 ),
                 { Durability: Durability.Leader } when call.IsWrite => Problem.Malformed(
                     HeaderNames.Durability,
-                    "a subscription's progress must not be lost: quorum or all"
+                    "Raft-Durability must be quorum or all for a subscription, so that its progress can't be lost"
                 ),
                 _ => null,
             };

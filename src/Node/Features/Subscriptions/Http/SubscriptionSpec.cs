@@ -15,8 +15,8 @@ internal static class SubscriptionSpec
     public const string ClaimNumber = "The claim's number, as take returned it.";
 
     private const string Rights =
-        "A token must be able to read all rows that it covers. To take events or change it, "
-        + "the token must also own it, or be able to write those rows. A push needs admin.";
+        "A token must be able to read all rows that the subscription covers. To take events or change it, the token "
+        + "must also own it, or be able to write those rows. A webhook (push) needs the role admin.";
 
     private static readonly Parameter _name = InPath("name", Identifier, "The subscription's name.");
     private static readonly Parameter[] _ofLeader = [_name, .. RequestHeaders.OfLeader];
@@ -25,18 +25,18 @@ internal static class SubscriptionSpec
     private static readonly Field _secret = Optional(
         "secret",
         Text,
-        $"A secret of the caller's own: {PushSecrets.Form}."
+        $"A signing secret that the caller chooses: {PushSecrets.Form}."
     );
 
     private static readonly Field[] _push =
     [
-        Required("url", Url, "The receiver. The leader's --webhook-allow must allow it."),
+        Required("url", Url, "The webhook's URL. The leader's --webhook-allow must allow it."),
         Optional(
             "headers",
             MapOf(Text.OrNull()).AtMost(PushInput.MaxHeaders),
             "Headers of each request. Responses show null for each value, and null keeps the stored value."
         ),
-        Optional("timeout", Period.Default("15s"), "How long a request may take."),
+        Optional("timeout", Period.Default("15s"), "The timeout of a webhook request."),
         Optional(
             "concurrency",
             Int.Between(1, PushInput.MaxConcurrency).Default(16),
@@ -47,27 +47,51 @@ internal static class SubscriptionSpec
 
     private static readonly Field[] _options =
     [
-        Optional("table", Text, "Left out, it covers kv and all tables with a leader."),
-        Optional("prefix", Text, "What the keys begin with."),
-        Optional("on", ArrayOf(Words("insert", "update", "delete")), "Which changes. Left out, all."),
+        Optional("table", Text, "The table to subscribe to. By default, kv and all tables with a leader."),
+        Optional("prefix", Text, "The key prefix to subscribe to."),
+        Optional(
+            "on",
+            ArrayOf(Words("insert", "update", "delete")),
+            "The kinds of changes to deliver. By default, all."
+        ),
         Optional(
             "where",
             ArrayOf(Text),
             "Filters as column:op:value, on the row after the change, or before a delete."
         ),
-        Optional("changed", ArrayOf(Text), "An update counts only if it changes one of these columns."),
-        Optional("order", Words("key", "total").Default("key"), "Which events are delivered one at a time."),
+        Optional("changed", ArrayOf(Text), "An update is delivered only if it changes one of these columns."),
+        Optional(
+            "order",
+            Words("key", "total").Default("key"),
+            "The ordering guarantee: which events are delivered in order, one at a time."
+        ),
         Optional("by", Text, "The column whose value orders events in place of the row's key."),
-        Optional("origin", Words("own", "any").Default("own"), "Of shared tables: the site where a change began."),
-        Optional("hold", Period.Default("96h"), "For how long it keeps history from being dropped."),
+        Optional(
+            "origin",
+            Words("own", "any").Default("own"),
+            "For shared tables: selects changes by the site where they were made."
+        ),
+        Optional(
+            "hold",
+            Period.Default("96h"),
+            "How long the subscription protects undelivered history from compaction."
+        ),
         Optional("claimFor", Period.Default("30s"), "How long a worker's claim lasts."),
-        Optional("retries", ArrayOf(Period).AtMost(SubscriptionInput.MaxRetries), "The pauses between attempts."),
+        Optional(
+            "retries",
+            ArrayOf(Period).AtMost(SubscriptionInput.MaxRetries),
+            "The delays between delivery attempts."
+        ),
         Optional(
             "onFailure",
             Words("dead", "stop").Default("dead"),
-            "After the last attempt: a dead letter, or the key waits."
+            "What happens when the last attempt fails: the event becomes a dead letter, or delivery for its key stops."
         ),
-        Optional("format", Words(SubscriptionDefinition.Formats).Default("json"), "How a push renders its events."),
+        Optional(
+            "format",
+            Words(SubscriptionDefinition.Formats).Default("json"),
+            "The format of the events in webhook requests."
+        ),
         Optional("keyColumn", Bool, "With the format debezium: adds the row's key to the columns of a table's rows."),
     ];
 
@@ -83,10 +107,15 @@ internal static class SubscriptionSpec
                 Optional(
                     "owner",
                     Text,
-                    "The token that owns it; only an admin may name another. By default, its creator or current owner. "
-                        + "If it is stated, or the creator only reads, other tokens that only read can't take events."
+                    "The token that owns the subscription; only an admin may name another. By default, its creator "
+                        + "or current owner. If it is specified, or the creator only reads, other tokens that only "
+                        + "read can't take events."
                 ),
-                Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
+                Optional(
+                    "push",
+                    ObjectOf([.. _push, _secret]).Closed(),
+                    "The webhook that receives the events. If it is omitted, workers take the events."
+                ),
             ])
             .Closed()
     );
@@ -106,7 +135,11 @@ internal static class SubscriptionSpec
         "DefinedSubscription",
         ObjectOf([
             .. _head,
-            Optional("secret", Text, "The secret that signs, when this request made it. It is not shown again."),
+            Optional(
+                "secret",
+                Text,
+                "The webhook's signing secret, if this request generated it. It is not shown again."
+            ),
         ])
     );
 
@@ -121,7 +154,7 @@ internal static class SubscriptionSpec
     private static readonly Schema _event = Named(
         "SubscriptionEvent",
         ObjectOf(
-            Required("id", Text, "The same at every attempt."),
+            Required("id", Text, "The event's id, which is the same in every delivery attempt."),
             Required("revision", Long),
             Required("at", Timestamp),
             Required("attempt", Int, "From 1."),
@@ -129,12 +162,12 @@ internal static class SubscriptionSpec
             Required("table", Text),
             Required("key", Text),
             CommonSpec.Key64,
-            Required("before", AnyObject.OrNull(), "The row before, as the change feed shows it."),
-            Required("after", AnyObject.OrNull(), "The row afterwards."),
-            Optional("lease", Long, "The lease that the row is on."),
+            Required("before", AnyObject.OrNull(), "The row before the change, as the change feed shows it."),
+            Required("after", AnyObject.OrNull(), "The row after the change."),
+            Optional("lease", Long, "The lease that the row is attached to."),
             // Repeats the lease's id as a string, for clients that would round a large number.
             CommonSpec.AsText("lease"),
-            Optional("site", Text, "Of a shared table: the site that wrote the change.")
+            Optional("site", Text, "For a shared table: the site that wrote the change.")
         )
     );
 
@@ -159,9 +192,9 @@ internal static class SubscriptionSpec
         OfLeader("getSubscription", "A subscription's definition and progress.", _statusResponse);
 
     public static EndpointSpec Put() =>
-        new("putSubscription", "Makes a subscription, or changes its definition.")
+        new("putSubscription", "Creates a subscription, or changes its definition.")
         {
-            Description = $"A change keeps the progress. {Rights}",
+            Description = $"Changing the definition keeps the subscription's progress. {Rights}",
             Parameters = _ofWrite,
             Body = Body.Json(_newSubscription),
             Responses =
@@ -177,7 +210,7 @@ internal static class SubscriptionSpec
         {
             Description = Rights,
             Parameters = _ofWrite,
-            Responses = [new(200, "It is removed.", Body.Json(CommonSpec.DeletedRow), Replayed)],
+            Responses = [new(200, "The subscription was removed.", Body.Json(CommonSpec.DeletedRow), Replayed)],
             Problems = [Absent, DiskFull],
         };
 
@@ -202,7 +235,7 @@ internal static class SubscriptionSpec
                     "The events, or none.",
                     Body.Json(
                         ObjectOf(
-                            Optional("claim", Long, "Absent without events."),
+                            Optional("claim", Long, "The claim's number; absent if there are no events."),
                             Optional("until", Period, "How long the claim lasts."),
                             Required("events", ArrayOf(_event)),
                             Optional("state", Words("paused"), "Tells why there are no events.")
@@ -216,8 +249,12 @@ internal static class SubscriptionSpec
     public static EndpointSpec Settle() =>
         OfLeader(
             "settleEvents",
-            "Finishes events of a claim, or gives them back. Those that are not named stay claimed.",
-            new(200, "It is saved, now or before.", Body.Json(StatusJson.Default.SettledBody))
+            "Acknowledges events of a claim, or releases them for redelivery. Events that are not listed stay claimed.",
+            new(
+                200,
+                "The outcomes were saved, by this request or an earlier one.",
+                Body.Json(StatusJson.Default.SettledBody)
+            )
         ) with
         {
             Body = Body.Json(
@@ -227,7 +264,8 @@ internal static class SubscriptionSpec
                         Optional(
                             "release",
                             ArrayOf(Text).AtMost(WorkerRequests.MaxEvents),
-                            "The ids of events that were not started. No attempt counts."
+                            "The ids of events that were not started. They are released without counting as a "
+                                + "delivery attempt."
                         ),
                         Optional(
                             "again",
@@ -240,7 +278,11 @@ internal static class SubscriptionSpec
                                                 "The pause before the next attempt. By default, "
                                                     + "the next pause in retries."
                                             ),
-                                            Optional("why", Text, "For the status and the dead letter.")
+                                            Optional(
+                                                "why",
+                                                Text,
+                                                "The reason for the failure, shown in the status and the dead letter."
+                                            )
                                         )
                                         .Closed()
                                 )
@@ -255,7 +297,7 @@ internal static class SubscriptionSpec
     public static EndpointSpec Extend() =>
         OfLeader(
             "extendClaim",
-            "Gives a claim its full time again.",
+            "Renews a worker's claim on events for its full duration.",
             new(200, "The claim was extended.", Body.Json(StatusJson.Default.ExtendedBody))
         ) with
         {
@@ -264,19 +306,23 @@ internal static class SubscriptionSpec
         };
 
     public static EndpointSpec Pause() =>
-        OfLeader("pauseSubscription", "Stops handing out events.", _statusResponse) with
+        OfLeader("pauseSubscription", "Pauses the delivery of a subscription's events.", _statusResponse) with
         {
             Problems = [Absent, CommitTimeout],
         };
 
     public static EndpointSpec Resume() =>
-        OfLeader("resumeSubscription", "Ends a pause, and retries at once.", _statusResponse) with
+        OfLeader(
+            "resumeSubscription",
+            "Resumes a paused subscription, and retries failed events immediately.",
+            _statusResponse
+        ) with
         {
             Problems = [Absent, Conflict, Compacted, CommitTimeout],
         };
 
     public static EndpointSpec Replay() =>
-        new("replaySubscription", "Delivers from a revision on, or the dead letters.")
+        new("replaySubscription", "Delivers events again, either from a given revision or from the dead letters.")
         {
             Description = Rights,
             Parameters = _ofWrite,
@@ -285,9 +331,9 @@ internal static class SubscriptionSpec
                         Optional(
                             "from",
                             OneOf(Amount, Words("now")),
-                            "The first revision, 0 for all rows, or the next change."
+                            "The first revision, 0 for all rows, or now for the next change."
                         ),
-                        Optional("dead", Bool, "Instead of from: the dead letters.")
+                        Optional("dead", Bool, "Replays the dead letters. Use it instead of from.")
                     )
                     .Closed()
             ),
@@ -295,7 +341,7 @@ internal static class SubscriptionSpec
             [
                 new(
                     200,
-                    "Its definition; for dead letters, its status.",
+                    "The subscription's definition, or its status if dead letters were replayed.",
                     Body.Json(AnyOf(_defined, _status)),
                     Replayed
                 ),
@@ -304,7 +350,7 @@ internal static class SubscriptionSpec
         };
 
     public static EndpointSpec Secret() =>
-        new("renewSubscriptionSecret", "Gives a push a new secret.")
+        new("renewSubscriptionSecret", "Rotates a webhook's signing secret.")
         {
             Description = "Requests are also signed with the old secret for 24 hours.",
             Parameters = _ofWrite,
@@ -340,7 +386,7 @@ internal static class SubscriptionSpec
                                 ArrayOf(
                                     ObjectOf(
                                         Required("id", Text),
-                                        Required("at", Timestamp, "When it became a dead letter."),
+                                        Required("at", Timestamp, "When the event became a dead letter."),
                                         Required("attempts", Int),
                                         Required("why", Text),
                                         Required("event", _event)

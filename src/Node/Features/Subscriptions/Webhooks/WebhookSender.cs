@@ -97,7 +97,7 @@ internal sealed class WebhookSender : IDisposable
         {
             HttpRequestError.NameResolutionError => "the receiver's name can't be resolved",
             HttpRequestError.SecureConnectionError =>
-                "TLS failed: the receiver does not speak it, or its certificate is not trusted or not for this name",
+                "TLS failed: the receiver does not support it, or its certificate is not trusted or not for this name",
             HttpRequestError.ConnectionError when failed.InnerException is SocketException socket =>
                 $"the node can't connect to the receiver: {socket.Message}",
             HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded =>

@@ -30,7 +30,7 @@ public sealed class AgeKeyFileTests
     [InlineData(PrivateKey, "a private key")]
     [InlineData("key: " + PrivateKey, "a private key")]
     [InlineData("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 me@host", "an SSH key")]
-    [InlineData("age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5negm4uj9ghv0snvdd3yysf5yw3rhl3t", "a key of a plugin")]
+    [InlineData("age1yubikey1qwt50d05nh5vutpdzmlg5wn80xq5negm4uj9ghv0snvdd3yysf5yw3rhl3t", "an age plugin key")]
     [InlineData("age1pq1abc", "a post-quantum key")]
     [InlineData(PublicKey + "q", "not a valid public key")]
     [InlineData(LowOrderKey, "not a valid public key")]
@@ -45,7 +45,7 @@ public sealed class AgeKeyFileTests
 
     [Theory]
     [InlineData(PublicKey, "a public key")]
-    [InlineData("AGE-PLUGIN-YUBIKEY-1QQQ", "a key of a plugin")]
+    [InlineData("AGE-PLUGIN-YUBIKEY-1QQQ", "an age plugin key")]
     [InlineData("age-encryption.org/v1", "an encrypted file")]
     [InlineData(PrivateKey + "Q", "not a valid private key")]
     public void Wrong_identity_is_named_by_line_and_kind(string line, string kind)

@@ -36,7 +36,10 @@ public sealed class AgeStreamTests
             AgeReadStream.Open(new MemoryStream(file), "file", AgeIdentities.None)
         );
 
-        Assert.Equal((2, "file is encrypted, and no key of --identity fits"), (wrong.ExitCode, wrong.Message));
+        Assert.Equal(
+            (2, "file is encrypted, and no key in --identity can decrypt it"),
+            (wrong.ExitCode, wrong.Message)
+        );
         Assert.Contains("with --identity", missing.Message, StringComparison.Ordinal);
         Assert.Equal(Content(10), Decrypt(file, $"{OtherPrivateKey}\n{PrivateKey}"));
     }
@@ -102,7 +105,7 @@ public sealed class AgeStreamTests
 
         var error = Assert.Throws<AgeDamagedException>(() => Decrypt(Encoding.Latin1.GetBytes(changed)));
 
-        Assert.Equal("file is damaged: line 6 of its age header: the MAC does not match", error.Message);
+        Assert.Equal("file is corrupt: line 6 of its age header: the MAC does not match", error.Message);
     }
 
     [Fact]

@@ -213,7 +213,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         anew.SetHistoryId(2);
         anew.Start(Store());
         await anew.UntilAsync(report => (report.Error ?? report.Newest?.Name) is not null);
-        Assert.Contains("of an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
+        Assert.Contains("from an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
     }
 
     [Theory, InlineData("restore", false), InlineData("restore", true), InlineData("verify", false)]
@@ -279,7 +279,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         foreach (var request in requests)
         {
             var failure = await Assert.ThrowsAsync<IOException>(() => request);
-            Assert.Contains("not from a server of S3", failure.Message, StringComparison.Ordinal);
+            Assert.Contains("not from an S3 server", failure.Message, StringComparison.Ordinal);
         }
     }
 
@@ -316,7 +316,7 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         await using var node = await CreateAsync();
         node.Start(Store(), Continuous with { Every = TimeSpan.FromMilliseconds(200), Keep = 1 });
         await node.Log.WhenLoggedAsync();
-        Assert.All(node.Log.Lines, line => Assert.Matches("old backups stay.*403 AccessDenied", line));
+        Assert.All(node.Log.Lines, line => Assert.Matches("old backups could not be removed.*403 AccessDenied", line));
         Assert.Null(node.Report.AnyError);
     }
 
@@ -348,7 +348,10 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         }
 
         await store.WriteAsync(own.Address, 0, to => to.WriteAsync(foreign.ToArray(), Token).AsTask(), Token);
-        (await RestoreAsync("data", "--history", history)).Fails(ExitCode.Corrupt, $"{own.Address} is not what");
+        (await RestoreAsync("data", "--history", history)).Fails(
+            ExitCode.Corrupt,
+            $"{own.Address} does not match its file name"
+        );
         Assert.False(Directory.Exists(_folder.Sub("data")));
     }
 

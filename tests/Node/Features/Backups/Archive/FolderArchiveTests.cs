@@ -168,7 +168,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         await _node.UntilAsync(_ => Count(pattern) > 0);
         await _node.StopAsync();
         (await RestoreAsync()).Reaches(last);
-        Assert.Contains(_node.Log.Lines, line => line.Contains("have vanished", StringComparison.Ordinal));
+        Assert.Contains(_node.Log.Lines, line => line.Contains("have disappeared", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -224,7 +224,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         var next = empty.Report.Next;
         await empty.UntilAsync(report => report.Next > next + TimeSpan.FromMilliseconds(40));
 
-        Assert.Contains("of an earlier cluster", empty.Report.Error, StringComparison.Ordinal);
+        Assert.Contains("from an earlier cluster", empty.Report.Error, StringComparison.Ordinal);
         (await RestoreAsync()).Reaches(old);
     }
 
@@ -241,7 +241,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         await anew.Node.PutAsync("y", "1");
         anew.Start(_store, Continuous with { Keep = 1 });
         await anew.UntilAsync(report => (report.Error ?? report.Newest?.Name) is not null);
-        Assert.Contains("of an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
+        Assert.Contains("from an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
         (await RestoreAsync()).Reaches(old);
 
         await anew.StopAsync();
@@ -328,8 +328,8 @@ public sealed class FolderArchiveTests : IAsyncLifetime
             await segment.WriteAsync(file, TestContext.Current.CancellationToken);
         }
 
-        (await RestoreAsync("--to-revision", $"{since + 1}")).Fails(ExitCode.Corrupt, $"{segment.FileName} is of");
-        (await RunAsync("verify", Backups, "--quick")).Fails(ExitCode.Corrupt, $"{segment.FileName} is of");
+        (await RestoreAsync("--to-revision", $"{since + 1}")).Fails(ExitCode.Corrupt, $"{segment.FileName} is from");
+        (await RunAsync("verify", Backups, "--quick")).Fails(ExitCode.Corrupt, $"{segment.FileName} is from");
     }
 
     [Fact]

@@ -122,7 +122,7 @@ public sealed class OldArchiveTests : IAsyncLifetime
         _node.Start(_store);
         await _node.UntilAsync(report => report.Error is not null);
         await _node.StopCleanlyAsync();
-        Assert.Contains("has writes that this one has lost", _node.Report.Error, StringComparison.Ordinal);
+        Assert.Contains("has writes that this cluster has lost", _node.Report.Error, StringComparison.Ordinal);
         Assert.Equal(files, _bucket.Objects.Count);
     }
 

@@ -88,7 +88,7 @@ public sealed class OtherHistoryTests : IAsyncLifetime
             _later.Start(_store);
             await _later.UntilAsync(report => (report.Error ?? report.Newest?.Name) is not null);
             await _later.StopAsync();
-            Assert.Contains("writes that this one has lost", _later.Report.Error, StringComparison.Ordinal);
+            Assert.Contains("writes that this cluster has lost", _later.Report.Error, StringComparison.Ordinal);
             await WriteAsync(_later, rows: 5);
         }
 
@@ -104,7 +104,7 @@ public sealed class OtherHistoryTests : IAsyncLifetime
         await BackUpAsync(_later, Continuous with { Every = _plain.Every, Keep = 1 }, rows: 0);
 
         Assert.All(files, file => Assert.True(File.Exists(file), file));
-        Assert.Contains(_later.Log.Lines, line => line.Contains("of another history", StringComparison.Ordinal));
+        Assert.Contains(_later.Log.Lines, line => line.Contains("from another incarnation", StringComparison.Ordinal));
         (await VerifyAsync()).Reaches(_later.Node.Store.Applied);
         var lost = _earlier.Node.Store.Applied;
         (await VerifyAsync($"--to-revision={lost.Revision}")).Reaches(lost);

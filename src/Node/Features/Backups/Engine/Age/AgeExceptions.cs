@@ -6,4 +6,4 @@ internal sealed class AgeKeyFileException(string message) : BackupException(mess
 /// <summary>A file is encrypted, and none of the given private keys opens it.</summary>
 internal sealed class AgeNoKeyException(string message) : BackupException(message, Node.ExitCode.Usage);
 
-internal sealed class AgeDamagedException(string name, string reason) : BackupException($"{name} is damaged: {reason}");
+internal sealed class AgeDamagedException(string name, string reason) : BackupException($"{name} is corrupt: {reason}");

@@ -33,7 +33,7 @@ internal static class AgeHeader
         var lines = new LineReader(start, name);
         if (lines.Next() != VersionLine)
         {
-            throw lines.Error($"it is not {VersionLine}");
+            throw lines.Error($"the version line is not {VersionLine}");
         }
 
         byte[]? fileKey = null;
@@ -61,7 +61,7 @@ internal static class AgeHeader
             throw new AgeNoKeyException(
                 identities.Count == 0
                     ? $"{name} is encrypted; name the file of its private key with --identity"
-                    : $"{name} is encrypted, and no key of --identity fits"
+                    : $"{name} is encrypted, and no key in --identity can decrypt it"
             );
         }
 
@@ -128,7 +128,7 @@ internal static class AgeHeader
             var length = _bytes[Offset..].IndexOf((byte)'\n');
             if (length < 0)
             {
-                throw Error("the line has no end");
+                throw Error("the line is not terminated");
             }
 
             var line = Encoding.Latin1.GetString(_bytes.Slice(Offset, length));

@@ -72,6 +72,6 @@ internal static class AgeKeyFile
         var separator = line.LastIndexOf('1');
         var isPluginRecipient =
             Starts("age1") && separator > 3 && Bech32.Decode(line, line[..separator].ToLowerInvariant()) is not null;
-        return isPluginRecipient || Starts("AGE-PLUGIN-") ? "a key of a plugin" : null;
+        return isPluginRecipient || Starts("AGE-PLUGIN-") ? "an age plugin key" : null;
     }
 }

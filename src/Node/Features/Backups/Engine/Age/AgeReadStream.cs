@@ -150,7 +150,7 @@ internal sealed class AgeReadStream : Stream
         FillInput();
         if (_inputLength < AgeCrypto.PayloadNonceBytes)
         {
-            throw new AgeDamagedException(_name, "it ends after its age header");
+            throw new AgeDamagedException(_name, "the file is truncated after its age header");
         }
 
         _cipher = AgeCrypto.PayloadCipher(fileKey, _input.AsSpan(0, AgeCrypto.PayloadNonceBytes));
@@ -168,7 +168,7 @@ internal sealed class AgeReadStream : Stream
         var nonce = AgeCrypto.ChunkNonce(_chunkIndex, isLast);
         if (chunk.Length < minLength || !AgeCrypto.TryDecrypt(cipher, nonce, chunk, _output))
         {
-            var cause = isLast ? "was changed, or the file is cut short" : "was changed";
+            var cause = isLast ? "was changed, or the file is truncated" : "was changed";
             throw new AgeDamagedException(_name, $"encrypted chunk {_chunkIndex + 1} {cause}");
         }
 

@@ -195,7 +195,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         }
 
         ReportSuccess();
-        LogMade(_log, made.IsFull ? "a full backup" : "an increment", made.Address, made.Revision, made.Bytes);
+        LogMade(_log, made.IsFull ? "a full backup" : "an incremental backup", made.Address, made.Revision, made.Bytes);
         if (made.IsFull)
         {
             await RemoveExpiredAsync(made, token);
@@ -419,7 +419,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     [LoggerMessage(1701, LogLevel.Information, "made {Kind}, {File}: up to revision {Revision}, {Bytes} bytes")]
     private static partial void LogMade(ILogger log, string kind, string file, long revision, long bytes);
 
-    [LoggerMessage(1702, LogLevel.Error, "the backup into {Folder} FAILED, and is tried again in {Pause}: {Reason}")]
+    [LoggerMessage(1702, LogLevel.Error, "the backup into {Folder} FAILED, and will be retried in {Pause}: {Reason}")]
     private static partial void LogFailed(ILogger log, string folder, string pause, string reason);
 
     [LoggerMessage(1706, LogLevel.Information, "removed {Count} old backups from {Location}")]
@@ -428,8 +428,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     [LoggerMessage(
         1707,
         LogLevel.Warning,
-        "the archive in {Location} has a gap after revision {Revision}, because that history was dropped before it "
-            + "was saved: the node makes a full backup now"
+        "the archive in {Location} has a gap after revision {Revision}, because that history was compacted before it "
+            + "was archived: the node is making a full backup now"
     )]
     private static partial void LogGap(ILogger log, string location, long revision);
 }

@@ -307,16 +307,17 @@ internal sealed partial class FileOwnership(
     {
         _isRefused = true;
         return new IOException(
-            $"{foreign.Address} is of an earlier cluster with the same name and id, or has writes that this one has "
-                + "lost: restore it, move those files away, or choose another place for the backups"
+            $"{foreign.Address} is from an earlier cluster with the same name and id, or has writes that this cluster "
+                + "has lost: restore it, move those files away, or choose another location for the backups"
         );
     }
 
     [LoggerMessage(
         1709,
         LogLevel.Warning,
-        "the backups with this node's name, up to {File}, may be of another history: the node neither builds on "
-            + "them nor removes them, so remove them yourself when they are no longer needed"
+        "the backups with this node's name, up to {File}, may be from another incarnation of the cluster (another "
+            + "history): the node neither builds on them nor removes them, so remove them yourself when they are no "
+            + "longer needed"
     )]
     private static partial void LogLeftAlone(ILogger log, string file);
 }

@@ -49,8 +49,9 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
         if (identified.Count == 0 && samples.Find(file => file.IsEncrypted) is { } unread && !FilesInSubfolders().Any())
         {
             throw new BackupException(
-                $"{unread.Address} is encrypted and not in its history's subfolder, so only its key shows what it "
-                    + "restores: run verify or restore with that key as --identity",
+                $"{unread.Address} is encrypted and is not in the subdirectory of its cluster incarnation, so its "
+                    + "revisions can't be determined without the private key: run verify or restore with that key as "
+                    + "--identity",
                 ExitCode.Usage
             );
         }

@@ -349,7 +349,7 @@ internal sealed partial class NodeArchive(
     {
         if (consensus.Leadership.IsRebuilding)
         {
-            throw new IOException("this node is being rebuilt from the others: it has no complete replica yet");
+            throw new IOException("this node is being rebuilt from the other members, and has no complete replica yet");
         }
 
         using var limit = new CancellationTokenSource(_readIndexTimeout, time);
@@ -361,13 +361,13 @@ internal sealed partial class NodeArchive(
             if (readIndex is null)
             {
                 throw new IOException(
-                    "no leader could be confirmed, so it is unknown whether this replica has all that was acknowledged"
+                    "no leader could be confirmed, so it is unknown whether this replica has all acknowledged writes"
                 );
             }
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
-            throw new IOException("this replica lacks what the leader has, and did not catch up in time");
+            throw new IOException("this replica is behind the leader, and did not catch up in time");
         }
     }
 
@@ -385,13 +385,18 @@ internal sealed partial class NodeArchive(
         }
     }
 
-    [LoggerMessage(1703, LogLevel.Warning, "old backups stay in {Location} until the next full one: {Reason}")]
+    [LoggerMessage(
+        1703,
+        LogLevel.Warning,
+        "old backups could not be removed from {Location}, and stay until the next full backup: {Reason}"
+    )]
     private static partial void LogNotRemoved(ILogger log, string location, string reason);
 
     [LoggerMessage(
         1708,
         LogLevel.Warning,
-        "files have vanished from {Location}, so this node's no longer reach revision {Revision}: it saves that again"
+        "backup files have disappeared from {Location}, so this node's backups no longer reach revision {Revision}: "
+            + "the node will back up the missing data again"
     )]
     private static partial void LogLost(ILogger log, string location, long revision);
 }

@@ -167,7 +167,7 @@ internal sealed partial class SegmentArchiver(
     [LoggerMessage(1704, LogLevel.Error, "archiving into {Location} FAILED, and is retried until it works: {Reason}")]
     private static partial void LogFailed(ILogger log, string location, string reason);
 
-    [LoggerMessage(1710, LogLevel.Warning, "the last writes before the stop were not saved in {Location}: {Reason}")]
+    [LoggerMessage(1710, LogLevel.Warning, "the last writes before shutdown were not archived in {Location}: {Reason}")]
     private static partial void LogLastFailed(ILogger log, string location, string reason);
 
     [LoggerMessage(1705, LogLevel.Information, "archiving into {Location} works again")]

@@ -164,7 +164,7 @@ internal sealed partial class S3Connection : IDisposable
         return !_hasGivenUp && (_hasSucceeded || isBusy);
     }
 
-    [LoggerMessage(1711, LogLevel.Warning, "an upload waits for the bucket: {Warning}")]
+    [LoggerMessage(1711, LogLevel.Warning, "an upload is waiting for the S3 bucket: {Warning}")]
     private static partial void LogOutage(ILogger log, string warning);
 
     /// <summary>A pause that doubles up to a maximum, or the longer one that the server asks for.</summary>
@@ -198,7 +198,7 @@ internal sealed partial class S3Connection : IDisposable
         failure switch
         {
             AmazonServiceException { ErrorCode: "NoSuchKey" } => new FileNotFoundException(
-                $"{address} is not there",
+                $"{address} does not exist",
                 address
             ),
             AmazonServiceException { StatusCode: > 0 } rejection => new S3RejectedException(
@@ -275,7 +275,9 @@ internal sealed partial class S3Connection : IDisposable
         // Reject a role whose source is another role. The SDK does not say for which of the two it wants a client, so
         // it would call this method recursively without end.
         return source is AssumeRoleAWSCredentials
-            ? throw new IOException("the profile assumes one role by another: name a credentials file instead")
+            ? throw new IOException(
+                "the AWS profile uses role chaining, which is not supported: specify a credentials file instead"
+            )
             : new(
                 source ?? new AnonymousAWSCredentials(),
                 new AmazonSecurityTokenServiceConfig

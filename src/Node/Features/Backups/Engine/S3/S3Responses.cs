@@ -28,7 +28,7 @@ internal static class S3Responses
         };
         if (missing is not null)
         {
-            throw new NotS3Exception($"the response has no {missing}, so it is not from a server of S3");
+            throw new NotS3Exception($"the response has no {missing}, so it is not from an S3 server");
         }
     }
 }

@@ -107,7 +107,7 @@ internal sealed partial class DiskMonitor(LeaderlessServices services, ReplicaSe
                 else if (member.Reply is { IsLow: true })
                 {
                     found.Add(
-                        new Obstacle(node, $"the disk of {node} is low, so it accepts no rows: give it more space")
+                        new Obstacle(node, $"{node} is low on disk space, so it accepts no rows: give it more space")
                     );
                 }
             }

@@ -70,7 +70,7 @@ internal sealed class LeavingGate(
         if (!others.Exists(member => member.Weight > 0))
         {
             return new RemovalWait(
-                $"no other member has a weight, so none can take the partitions of {node}",
+                $"no other member has a placement weight above 0, so none can take the partitions of {node}",
                 IsFinal: true
             );
         }
@@ -154,8 +154,8 @@ internal sealed class LeavingGate(
         return lost is null or 0
             ? null
             : new RemovalWait(
-                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than "
-                    + "half of their owners: start it, or abandon what only the absent disks have by "
+                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half "
+                    + "of their replicas: start it, or give up the writes that only the missing disks have with "
                     + $"'raftctl table compare {table.Name} --accept-loss'",
                 IsFinal: true
             );
@@ -174,7 +174,7 @@ internal sealed class LeavingGate(
         // The commit of the weight has failed, or MarkLeaving has declined it.
         if (settings.Of(node).Weight != 0)
         {
-            return $"the weight of {node} is not 0 yet, so retry";
+            return $"the placement weight of {node} is not 0 yet, so retry";
         }
 
         var tables = services.Tables.Placed;
@@ -194,8 +194,9 @@ internal sealed class LeavingGate(
                 // Moves wait for an operator who has paused them, and also after a recovery or a restore.
                 var isPaused = settings.IsPaused || settings.AwaitsResume(layout!, services.Options.Epoch);
                 var advice = isPaused
-                    ? "moves are paused, so run 'raftctl placement resume'"
-                    : $"they move while all their owners respond, so retry; see 'raftctl table placement {table.Name}'";
+                    ? "partition moves are paused, so run 'raftctl placement resume'"
+                    : "they are being moved as long as all their owners respond, so retry later; see 'raftctl table "
+                        + $"placement {table.Name}'";
                 return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: {advice}";
             }
         }
@@ -218,7 +219,7 @@ internal sealed class LeavingGate(
             var mayHaveRows = await Task.WhenAll(chunk.Select(table => MayHaveHintedRowsAsync(node, table, stop)));
             if (chunk.Where((_, at) => mayHaveRows[at]).FirstOrDefault() is { } unfinished)
             {
-                return $"{node} has yet to bring its rows of {unfinished.Name} to all of their owners, so retry; "
+                return $"{node} has not yet delivered its rows of {unfinished.Name} to all of their owners, so retry; "
                     + $"see 'raftctl table copies {unfinished.Name}'";
             }
         }

@@ -268,7 +268,7 @@ internal sealed partial class PartitionMover(
     public static List<Disk> SurvivingDisks(ImmutableArray<Disk> disks, List<Candidate> members) =>
         [.. disks.Where(disk => disk.Id != Disk.UnknownId && members.Exists(member => member.Disk == disk))];
 
-    [LoggerMessage(1914, LogLevel.Information, "moves partitions of {Table}: {Begun} begin, {Ended} end")]
+    [LoggerMessage(1914, LogLevel.Information, "moving partitions of {Table}: {Begun} moves started, {Ended} finished")]
     private static partial void LogMoves(ILogger logger, string table, int begun, int ended);
 
     /// <summary>All that a table's plan depends on. The members include the settings, such as the pause.</summary>

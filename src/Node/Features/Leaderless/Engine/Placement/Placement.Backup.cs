@@ -31,7 +31,7 @@ internal sealed partial class Placement
             awaitedTicks != TableLayout.NoBackup
             && rows.Any(row => IsHeader(row) && !row.Record.SequenceEqual(BitConverter.GetBytes(awaitedTicks)));
         return isOtherBackup
-            ? "this is not the last file that the restore was given: that one was made at "
+            ? "this is not the last file of the backup that was restored: that file was made at "
                 + $"{new DateTime(awaitedTicks, DateTimeKind.Utc):s}Z"
             : null;
     }

@@ -64,8 +64,8 @@ internal sealed partial class Placement
             other != node && Settings.CandidateOf(other).Weight > 0
         );
         return services.Tables.Placed.FirstOrDefault(table => table.Definition.Leaderless!.N > others) is { } table
-            ? $"{table.Name} has n = {table.Definition.Leaderless!.N}, and only {others} other members have a "
-                + "weight: add a member or lower n first"
+            ? $"{table.Name} has n = {table.Definition.Leaderless!.N}, and only {others} other members have a weight "
+                + "above 0: add a member or lower n first"
             : null;
     }
 

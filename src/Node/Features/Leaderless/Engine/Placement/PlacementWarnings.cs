@@ -24,13 +24,14 @@ internal static class PlacementWarnings
     {
         if (layout.IsLoading)
         {
-            yield return "the restore left its rows out, so it rejects requests: run 'raftctl backup load FILE'";
+            yield return "the table's rows have not been loaded since the restore, so it rejects requests: run "
+                + "'raftctl backup load FILE'";
         }
 
         if (awaitsResume)
         {
-            yield return "moves wait since the recovery: let the other nodes join with their folder 'leaderless', "
-                + "and then run 'raftctl placement resume'";
+            yield return "partition moves have been paused since the recovery: let the other nodes join with their "
+                + "directory 'leaderless', and then run 'raftctl placement resume'";
         }
 
         // SurvivingDisks are the owners whose disks a member still has. MinSurvivingOwners is half of the owners,
@@ -40,8 +41,8 @@ internal static class PlacementWarnings
         );
         if (lost > 0)
         {
-            yield return $"{lost} partitions have lost most of their owners: bring those disks back, or continue "
-                + $"with what is left by 'raftctl table compare {table.Name} --accept-loss'";
+            yield return $"{lost} partitions have lost most of their owners: bring those disks back, or continue with "
+                + $"the remaining data by running 'raftctl table compare {table.Name} --accept-loss'";
         }
     }
 
@@ -54,8 +55,8 @@ internal static class PlacementWarnings
         // planner.Replicas is n, or the number of members with a weight above 0 if that is less.
         if (planner.Replicas < n)
         {
-            yield return $"n is {n}, and only {planner.Replicas} members have a weight, "
-                + "so a row has that many replicas";
+            yield return $"n is {n}, and only {planner.Replicas} members have a weight above 0, so each row has only "
+                + "that many replicas";
         }
 
         // Find a member that has never reported its disk. If there is none, Find returns a default struct, whose name
@@ -63,7 +64,7 @@ internal static class PlacementWarnings
         var silentNode = members.Find(member => member is { Disk.Id: Disk.UnknownId, Weight: > 0 }).Disk.Node;
         if (waiting > 0 && silentNode is not null)
         {
-            yield return $"{silentNode} has not responded to the leader yet, so its share waits";
+            yield return $"{silentNode} has not responded to the leader yet, so no partitions are assigned to it yet";
         }
     }
 
@@ -85,7 +86,7 @@ internal static class PlacementWarnings
         {
             var among = zones == 1 ? "one zone" : $"{zones} zones";
             yield return $"one zone has {planner.MaxInZone} of a row's {planner.Replicas} replicas, since the members "
-                + $"are in {among}: majorities fail when that zone does";
+                + $"are in {among}: requests that need a majority will fail if that zone fails";
         }
 
         // If each member has a zone of its own, zones don't constrain the plan.

@@ -106,11 +106,11 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
             using var reader = new BinaryReader(new MemoryStream(bytes.ToArray()), Encoding.UTF8);
             return reader.ReadByte() == Format
                 ? Read(reader)
-                : throw new InvalidDataException("a newer version wrote the layout of a table");
+                : throw new InvalidDataException("a table's partition layout was written by a newer version");
         }
         catch (Exception broken) when (broken is IOException or FormatException or ArgumentException)
         {
-            throw new InvalidDataException("the layout of a table is damaged", broken);
+            throw new InvalidDataException("a table's partition layout is corrupt", broken);
         }
     }
 

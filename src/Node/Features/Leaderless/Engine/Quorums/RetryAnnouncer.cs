@@ -198,7 +198,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var response = await services.Peers.RequestAsync(node, request, PeerChannel.CopyReads);
         if (warnsIfMissed && response is not { IsAccepted: true })
         {
-            WarnOfLateAttempt(table, $"{node} can't be notified of the retry, and the write needs no majority");
+            WarnOfLateAttempt(
+                table,
+                $"{node} can't be notified of the retry, and the write's quorum is less than a majority"
+            );
         }
     }
 

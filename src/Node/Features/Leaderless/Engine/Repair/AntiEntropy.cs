@@ -249,14 +249,15 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         [LoggerMessage(
             1912,
             LogLevel.Information,
-            "compared {Rows} rows of a table without a leader with {Node}: fetched {Fetched}, sent {Sent}"
+            "compared {Rows} rows of a leaderless table with {Node}: fetched {Fetched}, sent {Sent}"
         )]
         public static partial void Repaired(ILogger logger, string node, long rows, long fetched, long sent);
 
         [LoggerMessage(
             1913,
             LogLevel.Information,
-            "the others have filled this node's replica of the leaderless table made at revision {Table}"
+            "this node's replica of the leaderless table created at revision {Table} has been filled from the other "
+                + "replicas"
         )]
         public static partial void Filled(ILogger logger, long table);
     }

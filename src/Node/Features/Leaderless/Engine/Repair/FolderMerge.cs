@@ -103,10 +103,14 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
     [LoggerMessage(
         1923,
         LogLevel.Information,
-        "merged {Records} records into the tables without a leader; their folder is now {Aside}"
+        "merged {Records} records into the leaderless tables; the source directory was renamed to {Aside}"
     )]
     private static partial void LogMerged(ILogger logger, long records, string aside);
 
-    [LoggerMessage(1924, LogLevel.Error, "the folder to merge can't be read: {Reason}; it is now {Aside}")]
+    [LoggerMessage(
+        1924,
+        LogLevel.Error,
+        "the directory to merge into the leaderless tables can't be read: {Reason}; it was renamed to {Aside}"
+    )]
     private static partial void LogUnreadable(ILogger logger, string reason, string aside);
 }

@@ -12,8 +12,8 @@ internal static partial class LossWarnings
     [LoggerMessage(
         1927,
         LogLevel.Warning,
-        "{Table} continues without lost disks: writes that only those had are gone, and rows whose deletes only those "
-            + "had are back. A disk that returns sets its rows aside"
+        "{Table} continues without lost disks: writes that were only on those disks are lost, and rows whose deletes "
+            + "were only on them reappear. If such a disk returns, its rows are quarantined"
     )]
     public static partial void Accepted(ILogger logger, string table);
 
@@ -21,8 +21,9 @@ internal static partial class LossWarnings
     [LoggerMessage(
         1928,
         LogLevel.Warning,
-        "{Node} loses its vote while it is unreachable. Until it learns of that, it may show old rows of the tables "
-            + "without a leader with r=1, and acknowledge writes with w=1 that a removal loses: stop it"
+        "{Node} loses its vote while it is unreachable. Until it learns of that, it may return stale rows of the "
+            + "leaderless tables with r=1, and acknowledge writes with w=1 that are lost when it is removed: stop "
+            + "that node"
     )]
     public static partial void SilentVoter(ILogger logger, string node);
 
@@ -42,10 +43,9 @@ internal static partial class LossWarnings
     [LoggerMessage(
         1930,
         LogLevel.Warning,
-        "a client has retried a write to {Table}, "
-            + "and only its specified age tells when the first attempt began. If the "
-            + "retry was delayed on its way, it may replace a later write of that row. This is logged once a minute at "
-            + "most"
+        "a client has retried a write to {Table}, and the start of the first attempt is known only from the age that "
+            + "the client reported. If the retry was delayed in transit, it may replace a later write of that row. "
+            + "This is logged once a minute at most"
     )]
     public static partial void JudgedByAge(ILogger logger, string table);
 }

@@ -84,7 +84,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
                 // Don't use up the disk's reserve for this file. Save then deletes the partial file.
                 if (options.IsDiskLow())
                 {
-                    throw new IOException("the disk is low");
+                    throw new IOException("free disk space is low");
                 }
 
                 WriteRow(json, key, row);

@@ -21,7 +21,8 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </remarks>
 internal sealed class VoterGate(LeaderlessServices services, ReplicaServer server)
 {
-    private const string Advice = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
+    private const string Advice =
+        "this is in progress, so retry later; 'raftctl table copies TABLE' shows the replicas";
 
     /// <summary>How long one call waits for the replicas. They continue their work, and the caller retries.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
@@ -63,8 +64,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         {
             var areCaughtUp = await Task.WhenAll(voterPolls);
             var behind = string.Join(", ", staying.Where((_, index) => !areCaughtUp[index]));
-            return "too few replicas of the tables without a leader are complete and compared since the "
-                + $"members changed last, so this waits for {behind}: {Advice}";
+            return "too few replicas of the leaderless tables are complete and have been compared since the last "
+                + $"membership change, so this change waits for {behind}: {Advice}";
         }
 
         if (!isAlive && members.Nodes.Contains(node))
@@ -98,8 +99,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
     /// </summary>
     private static string DescribeUnreadyNode(ReplicaNodes members, string node) =>
         members.Nodes.Contains(node)
-            ? $"{node} has yet to deliver its rows of the tables without a leader: {Advice}"
-            : $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
+            ? $"{node} has not yet delivered its rows of the leaderless tables to the other replicas: {Advice}"
+            : $"{node} has not yet received the rows of the leaderless tables: {Advice}";
 
     /// <summary>Waits briefly for a live learner to deliver its rows, before it is removed.</summary>
     /// <returns>Why the removal must wait; null when it may be made.</returns>
@@ -117,7 +118,9 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         // to the voters in the background, and its reply to a ping says whether that is still pending.
         var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
         var hasDelivered = await PollUntilAsync(node, ping, limit.Token, HasDelivered);
-        return hasDelivered ? null : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
+        return hasDelivered
+            ? null
+            : $"{node} has not yet delivered its rows of the leaderless tables to the other replicas: {Advice}";
 
         static bool HasDelivered(ReplicaResponse response) => !PingReply.Of(response).HasUndeliveredRows;
     }

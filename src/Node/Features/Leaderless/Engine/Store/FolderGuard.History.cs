@@ -105,8 +105,8 @@ internal sealed partial class FolderGuard
     [LoggerMessage(
         1926,
         LogLevel.Warning,
-        "a version before 0.4.0 has run this node's tables without a leader after a recovery or a restore. A table "
-            + "that was made since then may show the rows of one that the recovery lost: check such tables"
+        "a version before 0.4.0 has run this node's leaderless tables after a recovery or a restore. A table that "
+            + "was created since then may show the rows of a table that the recovery lost: check such tables"
     )]
     private static partial void LogOlderRecovery(ILogger logger);
 }

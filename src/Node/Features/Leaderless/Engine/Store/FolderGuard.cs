@@ -60,7 +60,9 @@ internal sealed partial class FolderGuard(
         var (gossipState, sender) = ReadPrefix(encoded.Span);
         if (sender is not null && sender.History != nodes.HistoryId)
         {
-            throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
+            throw new InvalidDataException(
+                $"{sender.Node} belongs to a different incarnation of the cluster than this node"
+            );
         }
 
         // Case 1: the folder is of a former history, and awaits its adoption. That needs the list of the cluster's
@@ -68,7 +70,9 @@ internal sealed partial class FolderGuard(
         LearnAncestry(sender);
         if (gossip.FormerHistory is not null)
         {
-            throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
+            throw new InvalidDataException(
+                "this node has not finished checking its replicas from an earlier incarnation of the cluster"
+            );
         }
 
         // Case 2: the cluster has removed tombstones in a sweep that this folder does not know of. A sweep waits until
@@ -144,8 +148,9 @@ internal sealed partial class FolderGuard(
     [LoggerMessage(
         1921,
         LogLevel.Warning,
-        "this node's folder of the tables without a leader was rolled back: it lacks writes of which {Node} knows. It "
-            + "keeps its rows, and counts for no read until the others have filled it"
+        "this node's directory of the leaderless tables was rolled back: it lacks writes that {Node} knows it had. "
+            + "It keeps its rows, and does not count toward read quorums until it has been refilled from the other "
+            + "replicas"
     )]
     private static partial void LogSetBack(ILogger logger, string node);
 }

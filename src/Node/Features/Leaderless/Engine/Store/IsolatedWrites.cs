@@ -71,8 +71,8 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
 
         _isChanged = true;
         var reason =
-            $"the table without a leader of revision {table} was dropped while this node acknowledged writes "
-            + "to it that no majority accepted";
+            $"the leaderless table created at revision {table} was dropped while this node acknowledged writes to it "
+            + "that no majority accepted";
         try
         {
             // The keys of the isolated writes are not tracked, so this saves every row that was written since the first
@@ -117,7 +117,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         return periods;
     }
 
-    [LoggerMessage(1925, LogLevel.Error, "{Reason}. They are lost, because they can't be saved: {Failure}")]
+    [LoggerMessage(1925, LogLevel.Error, "{Reason}. Those writes are lost, because they can't be saved: {Failure}")]
     private static partial void LogUnsaved(ILogger logger, string reason, string failure);
 
     /// <summary>The times of a table's first and last isolated write, in microseconds since 1970.</summary>

@@ -68,7 +68,8 @@ internal sealed partial class LocalReplicaManager
         SelfRestart.NextStartHeals();
         options.Stop(
             StorageFaults.ExitCodeOf(StorageFault.Corrupt),
-            $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one"
+            $"{folder} {why}. Start the node again: it then quarantines the directory, and refills a new one from the "
+                + "other replicas"
         );
         // If Stop returns before the process has ended, the caller must not continue with this folder.
         throw new InvalidDataException($"{folder} {why}");
@@ -109,7 +110,7 @@ internal sealed partial class LocalReplicaManager
                 throw new StorageException(
                     folder,
                     StorageFault.Corrupt,
-                    "its rows turned out damaged while they were in use"
+                    "its rows were found to be corrupt while in use"
                 );
             }
 
@@ -154,16 +155,16 @@ internal sealed partial class LocalReplicaManager
     [LoggerMessage(
         1915,
         LogLevel.Warning,
-        "this node's folder of the tables without a leader is a copy of that of {Node}. It keeps the rows, and counts "
-            + "for no read until the others have filled it"
+        "this node's directory of the leaderless tables is a copy of the directory of {Node}. It keeps the rows, and "
+            + "does not count toward read quorums until it has been refilled from the other replicas"
     )]
     private static partial void LogCopied(ILogger logger, string node);
 
     [LoggerMessage(
         1911,
         LogLevel.Warning,
-        "this node's replica of the tables without a leader is reset, to be filled by the others: "
-            + "{Reason}; the old folder is now {Aside}"
+        "this node's replica of the leaderless tables was reset, and will be refilled from the other replicas: "
+            + "{Reason}; the old directory is now {Aside}"
     )]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
 }

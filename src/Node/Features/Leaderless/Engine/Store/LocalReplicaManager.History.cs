@@ -107,7 +107,8 @@ internal sealed partial class LocalReplicaManager
                 replica,
                 table,
                 LostRows.RangesOf(table),
-                $"this cluster does not have the table without a leader that a former one made at revision {table}"
+                "this cluster does not have the leaderless table that an earlier incarnation of the cluster created "
+                    + $"at revision {table}"
             );
         }
         catch (IOException failed)

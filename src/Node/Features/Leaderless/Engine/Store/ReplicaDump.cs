@@ -46,7 +46,7 @@ internal static class ReplicaDump
             // A damaged length must not cause a huge allocation.
             if (length > Math.Min(fileLength - source.Position, Array.MaxLength))
             {
-                throw new EndOfStreamException($"{path} ends within a row");
+                throw new EndOfStreamException($"{path} is truncated in the middle of a row");
             }
 
             var bytes = new byte[length];

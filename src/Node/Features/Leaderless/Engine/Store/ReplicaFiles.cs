@@ -246,7 +246,8 @@ internal sealed class ReplicaFiles : ILoggedStore, IAsyncDisposable
             throw new StorageException(
                 folder,
                 StorageFault.Corrupt,
-                $"its rows stand at entry {applied}, and its log has {log.FirstIndex} to {log.LastIndex}"
+                $"its rows are applied up to entry {applied}, but its log has entries {log.FirstIndex} to "
+                    + $"{log.LastIndex}"
             );
         }
     }
