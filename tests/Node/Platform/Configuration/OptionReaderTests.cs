@@ -348,7 +348,8 @@ public sealed class OptionReaderTests
             },
             {
                 "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:3/no/pe:",
-                "--members 'n2=http://127.0.0.1:3/no/pe:': 'http://127.0.0.1:3/no' must contain nothing but http://HOST:PORT"
+                "--members 'n2=http://127.0.0.1:3/no/pe:': 'http://127.0.0.1:3/no' "
+                    + "must contain nothing but http://HOST:PORT"
             },
             { "--node n1 --data d --cluster-id 1f", "--cluster-id '1f' is not 16 hexadecimal digits" },
             {
