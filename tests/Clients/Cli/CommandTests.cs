@@ -91,7 +91,7 @@ public sealed class CommandTests : IAsyncLifetime
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.NotFound, await prompt.RunAsync("get", "cafe\u0301"));
-        Assert.Contains("\"$(printf 'caf\\303\\251')\" names it", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("specify it as \"$(printf 'caf\\303\\251')\"", prompt.Error, StringComparison.Ordinal);
         Assert.Equal("cafe\u0301", UnicodeKeyHint.Normalize("caf\u00E9", compose: false));
     }
 

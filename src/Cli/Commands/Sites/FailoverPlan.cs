@@ -59,8 +59,8 @@ internal static class FailoverPlan
         if (isForced)
         {
             yield return $"  Writes and events that {name} has not sent are missing until it returns.";
-            yield return $"  While {name} is partitioned, it does not know of the failover, so both sites may grant the "
-                + "same key: keep clients away from it.";
+            yield return $"  While {name} is partitioned, it does not know of the failover, so both sites may grant "
+                + "the same key: keep clients away from it.";
         }
 
         if (!CanBeStandby(site))
