@@ -194,7 +194,11 @@ public sealed class MembershipTests : ClusterTests
             gone.Log.Errors[^1],
             StringComparison.Ordinal
         );
-        Assert.Contains("start it with --join and another data folder", gone.Log.Errors[^1], StringComparison.Ordinal);
+        Assert.Contains(
+            "start it with --join and a data directory other than",
+            gone.Log.Errors[^1],
+            StringComparison.Ordinal
+        );
 
         var again = new NodeProcess(
             gone.Settings with

@@ -36,7 +36,7 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
 
         Assert.Equal(ExitCode.Ok, await one.StopAsync());
         await manager.HearsAsync("STOPPING=1");
-        Assert.Equal("STATUS=opens its data", manager.Heard[0]);
+        Assert.Equal("STATUS=opening its data", manager.Heard[0]);
         Assert.Single(manager.Heard, "READY=1");
     }
 
@@ -46,12 +46,12 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         var one = Cluster.Nodes[0];
         Assert.DoesNotContain(" debug ", one.Log.Tail(1000), StringComparison.Ordinal);
         one.SwitchDetail();
-        await SaysAsync("logs from level Debug on");
+        await SaysAsync("the log level is now Debug");
         await one.Client.PutAsync("a", "1");
         await SaysAsync(" debug ");
 
         one.SwitchDetail();
-        await SaysAsync("logs from level Information on");
+        await SaysAsync("the log level is now Information");
         await one.Client.PutAsync("a", "2"); // What was begun before may still have a line.
         one.Log.Mark("from here on as before");
         await one.Client.PutAsync("a", "3");
@@ -85,7 +85,7 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         );
 
         Assert.Equal(ExitCode.Ok, await two.StopAsync());
-        Assert.Contains("joins through", await manager.HearsAsync("STATUS="), StringComparison.Ordinal);
+        Assert.Contains("joining through", await manager.HearsAsync("STATUS="), StringComparison.Ordinal);
         two.Start(manager.Environment());
         await manager.HearsAsync("STATUS=");
         Assert.DoesNotContain("READY=1", manager.Heard);

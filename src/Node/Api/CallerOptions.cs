@@ -144,5 +144,5 @@ internal class CallerOptions
     public static string? CheckIdempotencyKey(string key) =>
         key.Length is >= 1 and <= MaxIdempotencyKeyLength && !key.AsSpan().ContainsAnyExceptInRange(' ', '~')
             ? null
-            : $"has 1 to {MaxIdempotencyKeyLength} characters of ASCII, none of them a control character";
+            : $"must have 1 to {MaxIdempotencyKeyLength} printable ASCII characters";
 }

@@ -43,10 +43,9 @@ internal static class DiskSpaceChecks
         if (full is [{ Needed: { } needed } local])
         {
             return Full(
-                $"the disk of {local.Node}, which leads, "
-                    + $"has {ByteSize.Format(local.Free)} left for {local.Folder}, below the "
-                    + $"{ByteSize.Format(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
-                    + $"nothing was done: {HandOverAdvice(node)}{Advice}",
+                $"the disk of {local.Node}, the leader, has {ByteSize.Format(local.Free)} left for {local.Folder}, "
+                    + $"below the {ByteSize.Format(needed)} that the reserve (--disk-reserve) and RocksDB's "
+                    + $"compaction need; nothing was done: {HandOverAdvice(node)}{Advice}",
                 full
             );
         }
@@ -73,9 +72,9 @@ internal static class DiskSpaceChecks
         // One transaction may use half of the free space beyond the working space, and MaxMerge is a sixth of that. So
         // the bytes need about 12 times as much free space. The message says 14, to be on the safe side.
         return bytes > MaxMerge(node)
-            ? $"the disks have too little free space. "
-                + $"A transaction has {ByteSize.Format(bytes)} or more with the rows that it "
-                + "replaces, and needs 14 times as much free, beside the working space: give the disks more space"
+            ? $"the disks have too little free space. A transaction has {ByteSize.Format(bytes)} or more with the "
+                + "rows that it replaces, and needs 14 times as much free, in addition to the working space: give "
+                + "the disks more space"
             : null;
     }
 
@@ -94,9 +93,9 @@ internal static class DiskSpaceChecks
         var left = $"the disk of {full.Node} has {ByteSize.Format(full.Free)} left";
         return Full(
             full.MaxCost is { } max
-                ? $"{left}: of rows that are removed or replaced one by one, which stay as history until that is "
-                    + $"dropped, {ByteSize.Format(max)} may go at once; nothing was done: change less at once, "
-                    + "and drop history (raftctl compact, POST /v1/compact) before the next"
+                ? $"{left}, so one write may delete or replace at most {ByteSize.Format(max)} of rows, because their "
+                    + "old versions stay in the history; nothing was done: change fewer rows at once, and compact "
+                    + "the history (raftctl compact, POST /v1/compact) between writes"
                 : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {Advice}",
             [new FullDisk(full.Node, Folder: null, full.Free, Needed: null)]
         );

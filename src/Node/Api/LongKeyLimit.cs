@@ -59,10 +59,9 @@ internal sealed class LongKeyLimit
 
         return new Problem(
             ProblemCode.TooLarge,
-            $"keys of more than {FieldLimits.MaximumKeyLength} bytes are rejected, because the keys of the store's "
-                + $"files take more than {ByteSize.Format(MaxBytes)} of memory; nothing was done: "
-                + $"delete such keys and run "
-                + "'raftctl compact', or give the nodes more memory"
+            $"keys of more than {FieldLimits.MaximumKeyLength} bytes are rejected, because the keys in the store's "
+                + $"files take more than {ByteSize.Format(MaxBytes)} of memory; nothing was done: delete such keys "
+                + "and run 'raftctl compact', or give the nodes more memory"
         );
     }
 }

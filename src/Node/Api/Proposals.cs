@@ -239,7 +239,9 @@ internal static class Proposals
         catch (ExpectationException failure)
         {
             request.Node.Failures.ReportRequest(change.GetType().Name, failure);
-            return Plan.Reject(new Problem(ProblemCode.Internal, "the node failed; its log says more"));
+            return Plan.Reject(
+                new Problem(ProblemCode.Internal, "an internal error occurred on the node; see its log for details")
+            );
         }
     }
 

@@ -112,7 +112,7 @@ internal static class ReadAdmission
                 {
                     ReadGateResult.NoLeader =>
                         "no leader could be confirmed in time, so it is unknown how fresh this replica is",
-                    _ => "this replica did not become as fresh as requested in time",
+                    _ => "this replica did not catch up in time to serve the requested consistency",
                 }
             )
             {

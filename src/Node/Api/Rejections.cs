@@ -69,7 +69,7 @@ internal static class Rejections
     public static Problem KeyReused(long revision) =>
         new(
             ProblemCode.IdempotencyKeyReused,
-            "another request was sent under this key before; nothing changed",
+            "this idempotency key was already used for a different request; nothing changed",
             HeaderNames.IdempotencyKey
         )
         {
@@ -93,7 +93,7 @@ internal static class Rejections
 
     /// <summary>The error for a write of one row that does not exist.</summary>
     public static Problem Absent(long revision) =>
-        new(ProblemCode.Absent, "there is no row of this key; nothing changed") { Revision = revision };
+        new(ProblemCode.Absent, "there is no row with this key; nothing changed") { Revision = revision };
 
     /// <summary>
     /// The message for a write that lacks a lock's fence. Anyone who knows a fence can write to the guarded rows. So a
@@ -103,8 +103,8 @@ internal static class Rejections
     {
         if (caller?.Covers(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false)
         {
-            return $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; "
-                + $"nothing changed";
+            return $"the lock '{fenced.Lock}' is either not held, or held with a fence that the request does not have; "
+                + "nothing changed";
         }
 
         if (!options.Fences.Any(fence => fence.Lock == fenced.Lock))
@@ -127,13 +127,13 @@ internal static class Rejections
     /// do.
     /// </summary>
     private static string DetailOfGuard(Outcome.Fenced fenced) =>
-        $"what it writes is guarded by the lock '{fenced.Lock}', "
+        $"a key of this write is guarded by the lock '{fenced.Lock}', "
         + (
             fenced.Fence == 0
                 ? "which is not held; nothing changed. Acquire the lock and send its fence, or drop the guard: "
                     + $"DELETE /v1/locks/{Uri.EscapeDataString(fenced.Lock)}?force=true&guard=drop"
-                : $"which is held with fence {fenced.Fence}; nothing changed. "
-                    + $"Its holder sends that fence along; other clients wait for the lock"
+                : $"which is held with fence {fenced.Fence}; nothing changed. Its holder must send that fence with "
+                    + "the write; other clients must wait for the lock"
         );
 
     /// <summary>The field to name when a put failed because of its lease; null for other failures.</summary>
@@ -179,7 +179,7 @@ internal static class Rejections
     /// <returns>The rejection; null when there is none.</returns>
     public static Problem? OfIfMatch(CallerOptions options, long currentRevision, long revision) =>
         options.IfMatch is { } match && !match.IfMatch().Accepts(currentRevision)
-            ? new Problem(ProblemCode.PreconditionFailed, "If-Match does not hold", HeaderNames.IfMatch)
+            ? new Problem(ProblemCode.PreconditionFailed, "the If-Match condition is not met", HeaderNames.IfMatch)
             {
                 RowRevision = currentRevision,
                 Revision = revision,
@@ -196,14 +196,17 @@ internal static class Rejections
             // The client asked for the durability "all", which timed out. That matters only if something was written.
             Proposal.Done { OnEveryVoter: false } late when Changed(late.Outcome) => new Problem(
                 ProblemCode.DurabilityTimeout,
-                "committed and applied, but not every voter had it on disk in time"
+                "the write was committed and applied, but not every voter had it on disk in time"
             )
             {
                 Outcome = ProblemOutcome.Applied,
                 Revision = late.Outcome.Revision,
             },
             Proposal.Done or Proposal.Accepted => null,
-            Proposal.NotLeader => new Problem(ProblemCode.NoLeader, "the node leads no longer; nothing was done")
+            Proposal.NotLeader => new Problem(
+                ProblemCode.NoLeader,
+                "the node is no longer the leader; nothing was done"
+            )
             {
                 Retryable = true,
             },
@@ -216,7 +219,10 @@ internal static class Rejections
             {
                 Retryable = true,
             },
-            Proposal.Overloaded => new Problem(ProblemCode.Overloaded, "too many writes wait already; nothing was done")
+            Proposal.Overloaded => new Problem(
+                ProblemCode.Overloaded,
+                "too many writes are already waiting; nothing was done"
+            )
             {
                 Retryable = true,
             },

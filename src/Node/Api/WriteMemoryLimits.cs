@@ -61,8 +61,8 @@ internal sealed class WriteMemoryLimits
 
         return new Problem(
             ProblemCode.TooLarge,
-            "the cluster has as many leases as its memory allows; nothing was done: "
-                + "end leases that are not needed, let rows with a ttl expire, or give the nodes more memory"
+            "the cluster has as many leases as its memory allows; nothing was done: revoke leases that are not "
+                + "needed, let rows with a ttl expire, or give the nodes more memory"
         );
     }
 

@@ -25,17 +25,16 @@ internal static class WriteWorkLimits
 
     private static readonly Problem _tooMuch = new(
         ProblemCode.TooLarge,
-        "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
-            + "together, where a long row counts as several and rows that were just deleted count too; "
-            + "nothing was done: "
-            + "use fewer or smaller ranges, or several requests"
+        "the comparisons, ranges and repeated changes of this write would scan more than 1,000,000 rows together, "
+            + "where a long row counts as several and rows that were just deleted count too; nothing was done: use "
+            + "fewer or smaller ranges, or several requests"
     );
 
     /// <summary>The error for a write whose check was not scheduled in time.</summary>
     public static Problem Busy { get; } =
         new(
             ProblemCode.Overloaded,
-            "this node could not check the write in time, among other long reads; nothing was done"
+            "this node could not check the write in time, because it is busy with other long reads; nothing was done"
         )
         {
             Retryable = true,

@@ -64,8 +64,8 @@ internal static partial class ClockCheck
                 }
 
                 supervisor.SetStatus(
-                    $"waits for this machine's clock, which says {Measures.FormatMoment(time.GetUtcNow())}, "
-                        + $"to reach its history, {Measures.FormatMoment(history)}"
+                    $"waiting for this machine's clock, which says {Measures.FormatMoment(time.GetUtcNow())}, to "
+                        + $"reach the latest time in its data, {Measures.FormatMoment(history)}"
                 );
                 await Task.Delay(_pollInterval, time, stop.Token);
             }
@@ -84,18 +84,18 @@ internal static partial class ClockCheck
     [LoggerMessage(
         6,
         LogLevel.Warning,
-        "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
-            + "If it is right, a leader's clock was once ahead: start with --accept-history-time, "
-            + "and the node continues at once"
+        "node {Node} is waiting to start: this machine's clock says {Now}, but its data has timestamps up to "
+            + "{History}. Set the clock. If it is right, a leader's clock was once ahead: start with "
+            + "--accept-history-time, and the node continues at once"
     )]
     private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
 
     [LoggerMessage(
         7,
         LogLevel.Warning,
-        "node {Node} continues though its history has come to {History} and the clocks say {Now}: "
-            + "until then its changes have the time {History}, no history grows old, "
-            + "and finished requests are remembered"
+        "node {Node} is starting although its data has timestamps up to {History} and the clocks say {Now}: until "
+            + "the clocks catch up, its changes get the time {History}, and neither history nor idempotency keys "
+            + "expire"
     )]
     private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
 }

@@ -57,7 +57,7 @@ internal static partial class ClusterJoin
         // that as the next reason would make the text grow with each attempt.
         string ReasonOf(MembersReply.Retryable retry) =>
             options.Join.All(url => url == options.Http)
-                ? "--join names this node itself, and its folder is empty: name another member"
+                ? "--join names this node itself, and its data directory is empty: name another member"
                 : retry.Reason;
     }
 
@@ -141,7 +141,7 @@ internal static partial class ClusterJoin
                 }
 
                 var reply = url is null
-                    ? new MembersReply.Retryable("no leader lists the members for it")
+                    ? new MembersReply.Retryable("no leader returned the list of members")
                     : await client.JoinAsync(url, options, stop);
                 switch (reply)
                 {
@@ -289,9 +289,9 @@ internal static partial class ClusterJoin
             ? null
             : new StartFault(
                 ExitCode.DataFolder,
-                $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, "
-                    + $"and the one to join is {lists[0].Members.ClusterId}: "
-                    + "name another folder, or remove this one if nothing was ever written to it"
+                $"data directory {folder.Path} belongs to cluster {folder.Identity.ClusterId}, and the one to join "
+                    + $"is {lists[0].Members.ClusterId}: name another directory, or remove this one if nothing was "
+                    + "ever written to it"
             );
 
     private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)

@@ -63,7 +63,7 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
         var path = context.Request.Path.Value;
         var response = context.Response;
         var isLiveness = path == "/livez";
-        var why = $"this node waits until the cluster lets it join: {Reason}";
+        var why = $"this node is waiting to join the cluster: {Reason}";
         response.Headers[HeaderNames.Node] = options.Node;
         response.Headers.CacheControl = "no-store";
         if (options.Replica && path == "/metrics")

@@ -273,7 +273,7 @@ internal sealed partial class NodeHost(
             var joinsAgain = options.Replica && removed is not null;
             if (!joinsAgain)
             {
-                supervisor.Stopping(removed ?? "hands over, and finishes what is under way");
+                supervisor.Stopping(removed ?? "handing over leadership, and finishing requests in progress");
             }
 
             if (removed is null)
@@ -466,7 +466,11 @@ internal sealed partial class NodeHost(
         string version
     );
 
-    [LoggerMessage(2, LogLevel.Information, "node {Node} stops: hands over, finishes what is under way")]
+    [LoggerMessage(
+        2,
+        LogLevel.Information,
+        "node {Node} is stopping: handing over leadership, and finishing requests in progress"
+    )]
     private static partial void LogStopping(ILogger log, string node);
 
     [LoggerMessage(9, LogLevel.Information, "the heap has {Heap} MiB, of which requests may use {Requests} MiB")]

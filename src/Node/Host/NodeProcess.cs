@@ -85,8 +85,8 @@ internal static partial class NodeProcess
         var supervisor = new Supervisor(log);
         supervisor.SetStatus(
             options.Join.IsEmpty
-                ? "opens its data"
-                : $"opens its data, or joins through {string.Join(", ", options.Join.Select(Addresses.Format))}"
+                ? "opening its data"
+                : $"opening its data, or joining through {string.Join(", ", options.Join.Select(Addresses.Format))}"
         );
         DataFolder? folder = null;
         IBackupStore? backupStore = null;
@@ -236,8 +236,8 @@ internal static partial class NodeProcess
         {
             LogOption(
                 log,
-                $"every user of this machine can enter {folder.Path}, and all rows are in it: "
-                    + $"'chmod o= {folder.Path}' by its owner ends that"
+                $"every user of this machine can access {folder.Path}, which contains all rows: run 'chmod o= "
+                    + $"{folder.Path}' as its owner"
             );
         }
     }
@@ -260,7 +260,7 @@ internal static partial class NodeProcess
     [LoggerMessage(3, LogLevel.Information, "node {Node} stopped")]
     private static partial void LogStopped(ILogger log, string node);
 
-    [LoggerMessage(15, LogLevel.Warning, "the read replica {Node} is no member any more, and joins again")]
+    [LoggerMessage(15, LogLevel.Warning, "the read replica {Node} is no longer a member, and is joining again")]
     private static partial void LogJoinsAgain(ILogger log, string node);
 
     [LoggerMessage(6, LogLevel.Warning, "{What}")]

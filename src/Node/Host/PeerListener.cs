@@ -98,7 +98,7 @@ internal sealed class PeerListener : IAsyncDisposable
             _limit = time.CreateTimer(
                 static silent =>
                     ((ConnectionContext)silent!).Abort(
-                        new ConnectionAbortedException("it did not identify its node in time")
+                        new ConnectionAbortedException("the peer did not identify its node in time")
                     ),
                 connection,
                 _identifyTimeout,

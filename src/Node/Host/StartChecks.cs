@@ -85,8 +85,8 @@ internal static partial class StartChecks
 
         return new StartFault(
             ExitCode.Removed,
-            $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, "
-                + $"start it with --join and another data folder than {folder.Path}"
+            $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, start it with --join and a data "
+                + $"directory other than {folder.Path}"
         );
     }
 
@@ -125,9 +125,9 @@ internal static partial class StartChecks
         {
             return new StartFault(
                 ExitCode.DataFolder,
-                $"data folder {folder.Path} has a node of a cluster whose members are {newest}, "
-                    + $"not {string.Join(", ", specified)}: "
-                    + "leave --members out, and change the members with 'raftctl member'"
+                $"data directory {folder.Path} belongs to a cluster whose members are {newest}, not "
+                    + $"{string.Join(", ", specified)}: leave --members out, and change the members with 'raftctl "
+                    + "member'"
             );
         }
 
@@ -158,8 +158,8 @@ internal static partial class StartChecks
     [LoggerMessage(
         5,
         LogLevel.Warning,
-        "node {Node} was started with --members {Stated}, but the members are {Members} by now, "
-            + "and those count: leave --members out"
+        "node {Node} was started with --members {Stated}, but the members are now {Members}, so the option is "
+            + "ignored: leave --members out"
     )]
     private static partial void LogOtherMembers(ILogger log, string node, string stated, string members);
 }

@@ -22,7 +22,7 @@ public sealed class LogTests : IDisposable
         var line = Assert.Single(dumped.Out.Split('\n', StringSplitOptions.RemoveEmptyEntries));
         Assert.Contains("\"index\":2,", line, StringComparison.Ordinal);
         Assert.Equal((ExitCode.DataFolder, ""), (missing.Code, missing.Out));
-        Assert.Contains("is not there", missing.Error, StringComparison.Ordinal);
+        Assert.Contains("does not exist", missing.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -54,12 +54,12 @@ public sealed class QuorumCommandTests : IAsyncLifetime
             StringComparison.Ordinal
         );
         Assert.Contains(
-            "n is at most 1",
+            "n must be at most 1",
             (await _node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"n":2}}""")).Text,
             StringComparison.Ordinal
         );
         Assert.Contains(
-            "is at most 1",
+            "must be at most 1",
             (await _node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"w":2}}""")).Text,
             StringComparison.Ordinal
         );

@@ -133,7 +133,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
             "somebody says so",
             () =>
                 (_nodes[0].Log.Tail(1000) + _nodes[1].Log.Tail(1000)).Contains(
-                    "is not to be trusted",
+                    "is not trusted",
                     StringComparison.Ordinal
                 )
         );
@@ -191,7 +191,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
         Assert.True(written > 0);
         Assert.Equal(written, (await now.GetAsync("n", cancellation: Cancellation)).Row!.Version);
         Assert.DoesNotContain(
-            "speaks in clear",
+            "connected without TLS",
             string.Concat(_nodes.Select(node => node.Log.Tail(1000))),
             StringComparison.Ordinal
         );

@@ -116,7 +116,7 @@ describe('a new cluster', () => {
     for (const ordinal of [1, 2]) renameSync(dataOf(ordinal), `${dataOf(ordinal)}-saved`)
     await kubelet.start(0, 1, 2)
     for (const ordinal of [0, 1, 2]) {
-      await until(async () => assert.match((await kubelet.probe(ordinal, 'readinessProbe')).body, /lets it join/))
+      await until(async () => assert.match((await kubelet.probe(ordinal, 'readinessProbe')).body, /waiting to join/))
       assert.equal((await kubelet.probe(ordinal, 'livenessProbe')).status, 200)
     }
   })

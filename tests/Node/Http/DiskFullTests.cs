@@ -130,7 +130,7 @@ public sealed class DiskFullTests
         await Eventually.HoldsAsync("the disk is measured", () => node.Space!.Current.Free == volume.Free);
         var refused = await node.SendAsync("POST", "/v1/txn", body);
         Assert.Equal((507, "disk-full", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
-        Assert.Contains("change less at once", refused.Text, StringComparison.Ordinal);
+        Assert.Contains("change fewer rows at once", refused.Text, StringComparison.Ordinal);
 
         volume.Free = 1 << 30;
         await Eventually.HoldsAsync("the disk is measured", () => node.Space!.Current.Free == volume.Free);

@@ -48,9 +48,9 @@ public sealed class LeadershipTests
     }
 
     [Theory]
-    [InlineData("/v1/cluster/leader", "{\"to\":\"n9\"}", "n9 is no member of this cluster")]
+    [InlineData("/v1/cluster/leader", "{\"to\":\"n9\"}", "n9 is not a member of this cluster")]
     [InlineData("/v1/cluster/leader", "{\"to\":\"n2\"}", "n2 is 7 entries behind")]
-    [InlineData("/v1/cluster/drain", "{\"node\":\"n9\"}", "n9 is no member of this cluster")]
+    [InlineData("/v1/cluster/drain", "{\"node\":\"n9\"}", "n9 is not a member of this cluster")]
     [InlineData("/v1/cluster/drain", "{\"node\":\"n1\"}", "n2 is 7 entries behind")]
     [InlineData("/v1/cluster/failover", "{\"to\":\"n1\"}", "n2 is 7 entries behind")]
     public async Task Why_it_can_not_be_is_said(string target, string body, string why)

@@ -255,12 +255,12 @@ public sealed class LockTests
         var stale = Text(await node.PutAsync("jobs/1", "v", $"Raft-Fence: a%2Fb;{Number(held, "fence")}"), "detail")!;
 
         Assert.StartsWith(
-            "what it writes is guarded by the lock 'a/b', which is held with fence 1",
+            "a key of this write is guarded by the lock 'a/b', which is held with fence 1",
             whileHeld,
             StringComparison.Ordinal
         );
         Assert.StartsWith(
-            "what it writes is guarded by the lock 'a/b', which is not held",
+            "a key of this write is guarded by the lock 'a/b', which is not held",
             whileFree,
             StringComparison.Ordinal
         );

@@ -112,7 +112,7 @@ public sealed class MisplacedSettingTests
 
         var answer = await node.SendAsync("PUT", "/v1/kv/a?ttl=400d", "v");
 
-        Assert.Equal("ttl is 100ms to 365d", answer.Json.GetProperty("detail").GetString());
+        Assert.Equal("ttl must be from 100ms to 365d", answer.Json.GetProperty("detail").GetString());
     }
 
     [Theory]

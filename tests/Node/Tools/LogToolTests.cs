@@ -260,10 +260,7 @@ public sealed class LogToolTests : IDisposable
         var (code, lines, _) = Run("verify", Data);
         Assert.Equal((ExitCode.Ok, "sound"), (code, lines[^1]));
         Assert.Contains("segments  1", lines);
-        Assert.Contains(
-            "void      1, of before the log was reset behind a snapshot: the next start removes them",
-            lines
-        );
+        Assert.Contains("void      1, from before the log was reset by a snapshot: the next start removes them", lines);
         Assert.Contains("entries   none after entry 40 of term 2", lines);
 
         await using (var log = SegmentedLog.Open(LogFolderPath, _options, (_, message) => Assert.Fail(message)))
@@ -301,7 +298,7 @@ public sealed class LogToolTests : IDisposable
         File.Delete(vote);
         Assert.Contains(
             Run("verify", Data).Lines,
-            line => line.Contains("missing beside a log", StringComparison.Ordinal)
+            line => line.Contains("missing although the log has entries", StringComparison.Ordinal)
         );
 
         var other = Path.Combine(_folder.Path, "other");
@@ -357,20 +354,24 @@ public sealed class LogToolTests : IDisposable
             await WriteAsync();
             var (code, _, error) = Run("verify", LogFolderPath);
             Assert.Equal(ExitCode.Ok, code);
-            Assert.Contains($"process {Environment.ProcessId} uses this folder", error, StringComparison.Ordinal);
+            Assert.Contains(
+                $"process {Environment.ProcessId} is using this directory",
+                error,
+                StringComparison.Ordinal
+            );
         }
 
         Assert.Empty(Run("verify", Data).Error);
     }
 
     [Theory]
-    [InlineData(ExitCode.DataFolder, "is not there", "dump", "nowhere")]
-    [InlineData(ExitCode.DataFolder, "is neither a node's data folder nor its log folder", "verify", ".")]
+    [InlineData(ExitCode.DataFolder, "does not exist", "dump", "nowhere")]
+    [InlineData(ExitCode.DataFolder, "is neither a node's data directory nor its log directory", "verify", ".")]
     [InlineData(ExitCode.Usage, "dump or verify")]
     [InlineData(ExitCode.Usage, "neither dump nor verify", "show")]
-    [InlineData(ExitCode.Usage, "needs a folder", "dump")]
+    [InlineData(ExitCode.Usage, "needs a directory", "dump")]
     [InlineData(ExitCode.Usage, "--from needs an index", "dump", ".", "--from", "x")]
-    [InlineData(ExitCode.Usage, "'--from' means nothing to log verify", "verify", ".", "--from", "1")]
+    [InlineData(ExitCode.Usage, "'--from' is not a valid argument of log verify", "verify", ".", "--from", "1")]
     public void A_wrong_command_line_or_folder_is_told(int code, string said, params string[] words)
     {
         var ran = Run([.. words.Select(word => word is "." or "nowhere" ? Path.Combine(Data, word) : word)]);

@@ -36,7 +36,7 @@ internal sealed class Authenticator(
 
     private static readonly Caller _admin = new(FileTokenName, Right.Admin, []);
 
-    private const string UnknownToken = "the token is not known: it was revoked, or never made";
+    private const string UnknownToken = "the token is not known: it was revoked, or never created";
 
     // raftctl doctor looks for the option's name.
     private const string UnknownAtReplica =
@@ -109,8 +109,8 @@ internal sealed class Authenticator(
             null,
             new Problem(
                 ProblemCode.Unauthenticated,
-                $"the client's certificate is of '{name}', and there is no token of that name: "
-                    + $"'raftctl token create {name}' makes it"
+                $"the client's certificate is for '{name}', and there is no token of that name: 'raftctl token "
+                    + $"create {name}' creates it"
             )
         );
     }
@@ -151,7 +151,7 @@ internal sealed class Authenticator(
 
         if (!authorization.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
         {
-            return (null, Unauthenticated("Authorization holds no token: Bearer TOKEN is expected"));
+            return (null, Unauthenticated("the Authorization header has no token: Bearer TOKEN is expected"));
         }
 
         var token = authorization[Scheme.Length..].Trim();
@@ -204,12 +204,12 @@ internal sealed class Authenticator(
     {
         using var expiry = new CancellationTokenSource(_catchUpTimeout, time);
         var result = await gate.ConfirmAsync(expiry.Token);
-        var why = result == ReadGateResult.NoLeader ? "no leader responds in time" : "it is too far behind the leader";
+        var why = result == ReadGateResult.NoLeader ? "no leader responded in time" : "it is too far behind the leader";
         return result == ReadGateResult.Open
             ? null
             : new Problem(
                 ProblemCode.NotCaughtUp,
-                $"this node does not know the token, and can't learn now whether it is new: {why}",
+                $"this node does not know the token, and can't check whether it was just created: {why}",
                 "Authorization"
             )
             {

@@ -121,7 +121,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
         {
             return new Problem(
                 ProblemCode.Forbidden,
-                $"the token '{Name}' opens only the tables that are shared with a site called {Name}"
+                $"the token '{Name}' gives access only to the tables that are shared with a site called {Name}"
             );
         }
 
@@ -137,7 +137,8 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             ? null
             : new Problem(
                 ProblemCode.Forbidden,
-                $"the token '{Name}' is without {Capabilities.NamesOf(capability).First()}, and this needs that"
+                $"the token '{Name}' was created without {Capabilities.NamesOf(capability).First()}, and this "
+                    + "request needs that capability"
             );
 
     /// <summary>
@@ -148,7 +149,8 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             ? null
             : new Problem(
                 ProblemCode.Forbidden,
-                $"the token '{Name}' ends at {Measures.FormatMoment(end)}, so it makes only tokens that end by then",
+                $"the token '{Name}' expires at {Measures.FormatMoment(end)}, so it can only create tokens that "
+                    + "expire by then",
                 "expires"
             );
 
@@ -242,7 +244,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             ? OutOfScope($"these rows of {table}")
             : new(
                 ProblemCode.Forbidden,
-                $"{table} has hashes of passwords: it needs admin, or a token with --on {table}"
+                $"{table} contains password hashes: access needs the admin role, or a token with --on {table}"
             );
 
     /// <summary>The error for a request that is outside the token's scopes.</summary>

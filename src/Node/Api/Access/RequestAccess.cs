@@ -208,7 +208,7 @@ internal static class RequestAccess
         }
 
         return table is null
-            ? caller.OutOfScope("all tables: state table, and prefix")
+            ? caller.OutOfScope("all tables: specify table and prefix")
             : caller.Require(table, KeyRange.Prefix(prefix));
     }
 

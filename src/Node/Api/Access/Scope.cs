@@ -32,12 +32,13 @@ internal sealed record Scope(string Table, string Prefix)
         // Earlier releases have stored scopes with any name that begins with $.
         if (!SystemTables.IsSystem(scope.Table) && TableChecks.Check("on", scope.Table) is not null)
         {
-            return $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/";
+            return $"'{text}' does not begin with a valid table name: TABLE or TABLE/KEY-PREFIX is expected, such as "
+                + "kv/app/";
         }
 
         if (Encoding.UTF8.GetByteCount(scope.Prefix) > FieldLimits.MaximumKeyLength)
         {
-            return $"'{text}' has more than the {FieldLimits.MaximumKeyLength} bytes of a key behind its table";
+            return $"'{text}' has a key prefix of more than {FieldLimits.MaximumKeyLength} bytes";
         }
 
         return null;

@@ -156,7 +156,7 @@ internal sealed class StoredBytes
                     return new Problem(
                         ProblemCode.QuotaExceeded,
                         $"{quota.Scope} may hold {quota.MaxBytes} bytes of keys and values (maxBytes of its rule), "
-                            + $"and holds {Estimate}: this could add {bytes}; nothing was done"
+                            + $"and holds {Estimate}: this write could add {bytes}; nothing was done"
                     );
                 }
 

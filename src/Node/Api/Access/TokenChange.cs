@@ -11,7 +11,8 @@ namespace RaftCluster.Node.Api;
 internal sealed class TokenChange(string name, byte[] patch) : Write
 {
     /// <summary>Why the token of a site has no limits.</summary>
-    public const string NotForSites = "is not for the token of a site, whose link is never limited";
+    public const string NotForSites =
+        "can't be set on the token of a site, because replication between sites is never limited";
 
     private readonly byte[] _key = Encoding.UTF8.GetBytes(name);
 

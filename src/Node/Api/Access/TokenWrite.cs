@@ -17,7 +17,9 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Wr
     {
         using var rows = request.ReadRows();
         return IsCopy && Revocations.HasToken(rows, name, row.Hash.AsSpan())
-            ? Plan.Reject(Problem.Malformed("sha256", "this site has revoked that secret: create the token anew"))
+            ? Plan.Reject(
+                Problem.Malformed("sha256", "this site has revoked that secret: create the token with a new secret")
+            )
             : Plan.Propose(Encode(name, row));
     }
 

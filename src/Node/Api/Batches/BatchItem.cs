@@ -199,7 +199,7 @@ internal sealed class BatchItem : Change
             ? null
             : new ValidationError(
                 JsonPaths.Join(path, "op"),
-                $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction"
+                $"must be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction"
             );
     }
 
@@ -218,14 +218,18 @@ internal sealed class BatchItem : Change
 
         if (input.Then.IsEmpty && input.Else.IsEmpty)
         {
-            return new ValidationError(path, "writes nothing: it has an op, or is a transaction with then or else");
+            return new ValidationError(
+                path,
+                "writes nothing: an item must have an op, or be a transaction with then or else"
+            );
         }
 
         if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
         {
             return new ValidationError(
                 JsonPaths.Join(read.Path, "op"),
-                $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own"
+                $"is {read.Head.Form.Name}, but a batch can only write: send a transaction that reads as a separate "
+                    + "request"
             );
         }
 

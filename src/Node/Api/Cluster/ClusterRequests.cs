@@ -136,7 +136,7 @@ internal static class ClusterRequests
             },
             MembershipResponse.Unknown unknown => new Problem(
                 ProblemCode.CommitTimeout,
-                $"the change may or may not be made: {unknown.Why}"
+                $"the change may or may not be applied: {unknown.Why}"
             )
             {
                 Outcome = ProblemOutcome.Unknown,
@@ -149,7 +149,7 @@ internal static class ClusterRequests
         result switch
         {
             LeadershipResult.Rejected rejected => NotChanged(rejected.Why),
-            LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} does not lead")
+            LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} is not the leader")
             {
                 Retryable = true,
             },

@@ -161,5 +161,5 @@ internal static class LeadershipRequests
             : new Result.Rejected(ClusterRequests.ProblemOf(node, result));
 
     private static Result.Rejected NoMember(string id) =>
-        new(ClusterRequests.NotChanged($"{id} is no member of this cluster"));
+        new(ClusterRequests.NotChanged($"{id} is not a member of this cluster"));
 }

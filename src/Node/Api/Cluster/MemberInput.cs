@@ -120,19 +120,19 @@ internal static class MemberInput
         {
             return Problem.Malformed(
                 "role",
-                "a new member begins in the role of a learner; it is given a vote when it has caught up"
+                "a new member must start in the role of a learner; it is promoted to voter when it has caught up"
             );
         }
 
         var replica = fields.GetValueOrDefault("replica", "false");
         if (replica is not ("true" or "false"))
         {
-            return Problem.Malformed("replica", "replica is true or false");
+            return Problem.Malformed("replica", "replica must be true or false");
         }
 
         if (replica == "true" && promotion is not (null or Promotion.Never))
         {
-            return Problem.Malformed("promote", "promote is 'never' for a read replica");
+            return Problem.Malformed("promote", "promote must be 'never' for a read replica");
         }
 
         if (ReadNodeZone(fields, out var zone) is { } badZone)
@@ -158,19 +158,22 @@ internal static class MemberInput
         alteration = null;
         if (fields.GetValueOrDefault("id", id) != id)
         {
-            return Problem.Malformed("id", "a member keeps its id");
+            return Problem.Malformed("id", "the id of a member can't be changed");
         }
 
         if (fields.ContainsKey("replica"))
         {
-            return Problem.Malformed("replica", "a member is a read replica from its start, or never");
+            return Problem.Malformed(
+                "replica",
+                "replica can't be changed: whether a member is a read replica is fixed when it joins"
+            );
         }
 
         if (fields.Count == 0)
         {
             return Problem.Malformed(
                 "body",
-                "the body changes nothing: state url, peer, role, promote, priority, zone or weight"
+                "the body changes nothing: specify url, peer, role, promote, priority, zone or weight"
             );
         }
 
@@ -236,7 +239,7 @@ internal static class MemberInput
 
         if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) || number > max)
         {
-            return Problem.Malformed(name, $"{name} is an integer from 0 to {max}");
+            return Problem.Malformed(name, $"{name} must be an integer from 0 to {max}");
         }
 
         value = number;
@@ -246,7 +249,7 @@ internal static class MemberInput
     private static Problem? CheckMoveFlags(Dictionary<string, string> fields, bool isMove) =>
         Array.Find(_moveFlags, flag => fields.TryGetValue(flag, out var text) && !(isMove && text is "true" or "false"))
             is { } name
-            ? Problem.Malformed(name, $"{name} is true or false, and applies only to a change of url or peer")
+            ? Problem.Malformed(name, $"{name} must be true or false, and applies only to a change of url or peer")
             : null;
 
     private static Problem? ReadNodeZone(Dictionary<string, string> fields, out string? zone)
@@ -279,7 +282,7 @@ internal static class MemberInput
 
         promotion = MemberWords.Promotion(text);
         return promotion is null
-            ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'")
+            ? Problem.Malformed("promote", $"promote must be 'auto', 'manual' or 'never', not '{text}'")
             : null;
     }
 
@@ -293,6 +296,6 @@ internal static class MemberInput
         }
 
         role = MemberWords.Role(text);
-        return role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{text}'") : null;
+        return role is null ? Problem.Malformed("role", $"role must be 'voter' or 'learner', not '{text}'") : null;
     }
 }

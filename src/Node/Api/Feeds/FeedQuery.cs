@@ -54,7 +54,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         // is null until the node has received its first write.
         if (request.Options.Session.Revision > 0 && node.Consensus.SessionNonce is null)
         {
-            const string Why = "this node has no write yet, so it can't tell whether the session is of this cluster";
+            const string Why =
+                "this node has not applied any write yet, so it can't tell whether the session belongs to this cluster";
             return new Problem(ProblemCode.NotCaughtUp, Why) { Retryable = true };
         }
 
@@ -62,7 +63,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         revision = view.Position.Revision;
         if (ResumeAt?.Revision > revision)
         {
-            const string Behind = "this node has not reached the revision of the rows yet";
+            const string Behind =
+                "this node has not yet reached the revision at which the feed's initial rows were read";
             return new Problem(ProblemCode.NotCaughtUp, Behind) { Retryable = true };
         }
 
@@ -102,8 +104,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         node.SessionHistory.WarnOfEarlierClient();
         return Problem.Malformed(
             FromField,
-            $"{FromField} is of another history: this cluster has not reached revision {seen}; "
-                + "start again, with from=0 for all rows"
+            $"{FromField} belongs to another history (incarnation) of the cluster: this cluster has not reached "
+                + $"revision {seen}; start again, with from=0 for all rows"
         );
     }
 
@@ -152,7 +154,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             ? null
             : new Problem(
                 ProblemCode.Overloaded,
-                $"{hub.Limits.Readers} readers follow the changes of this node already"
+                $"this node has reached its limit of {hub.Limits.Readers} change feed readers (--feed-readers)"
             )
             {
                 Retryable = true,

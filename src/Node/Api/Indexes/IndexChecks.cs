@@ -14,7 +14,7 @@ internal static class IndexChecks
     public static Problem? CheckName(string name) =>
         TableNames.IsValid(name)
             ? null
-            : Problem.Malformed("index", $"index is not a valid name of an index: {TableNames.Form}");
+            : Problem.Malformed("index", $"index is not a valid index name: {TableNames.Form}");
 
     /// <summary>Reads the remaining members of an index's definition. The reader has the error afterwards.</summary>
     public static Operation.DefineIndex Read(ObjectReader reader, string table, string name)

@@ -29,19 +29,19 @@ internal static class LeaseChecks
         milliseconds = 0;
         if (!Measures.TryReadTime(text, out var ttl))
         {
-            return Problem.Malformed("ttl", $"ttl is no time: {Duration.Syntax}");
+            return Problem.Malformed("ttl", $"ttl is not a duration: {Duration.Syntax}");
         }
 
         milliseconds = (long)ttl.TotalMilliseconds;
         return ttl >= MinTtl && ttl <= max
             ? null
-            : Problem.Malformed("ttl", $"ttl is {Duration.Format(MinTtl)} to {Measures.Format(max)}");
+            : Problem.Malformed("ttl", $"ttl must be from {Duration.Format(MinTtl)} to {Measures.Format(max)}");
     }
 
     public static Problem? CheckOwner(string owner) =>
         System.Text.Encoding.UTF8.GetByteCount(owner) is >= 1 and <= LeaseRecord.MaximumOwnerLength
             ? null
-            : Problem.Malformed("owner", $"owner has 1 to {LeaseRecord.MaximumOwnerLength} bytes");
+            : Problem.Malformed("owner", $"owner must have 1 to {LeaseRecord.MaximumOwnerLength} bytes");
 
     public static Problem Absent(long id, string why = "it ended, or never existed") =>
         new(

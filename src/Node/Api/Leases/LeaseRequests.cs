@@ -101,9 +101,7 @@ internal static class LeaseRequests
             LeaseResponse.NotLeader => null,
             LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
             LeaseResponse.NoSpace full => Reject(full),
-            LeaseResponse.Ending => new Result.Rejected(
-                LeaseChecks.Absent(id, "its time was over, and its end is under way")
-            ),
+            LeaseResponse.Ending => new Result.Rejected(LeaseChecks.Absent(id, "it has expired, and is being revoked")),
             _ => new Result.Rejected(LeaseChecks.Absent(id)),
         };
     }

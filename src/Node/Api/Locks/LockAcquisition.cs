@@ -161,7 +161,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                         granted.Revision
                     );
                 case LockWaitResult.Lost:
-                    const string Gone = "the position in the queue is gone: its lease has ended";
+                    const string Gone = "the request lost its position in the lock's queue: its lease has ended";
                     _visit?.Responded();
                     return new Result.Rejected(HeldByOther(queued, Node.Store.Applied.Revision, Gone));
                 default:
@@ -225,7 +225,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             // The owner keeps its position as long as its lease lives, and continues to wait at another node.
             _visit?.Responded();
             return OutcomeUnknown(
-                "this node stops; the owner keeps its position in the queue when it retries at another "
+                "this node is shutting down; the owner keeps its position in the queue when it retries at another "
                     + "node under the same name"
             );
         }
@@ -247,8 +247,8 @@ internal sealed class LockAcquisition : Write, IDisposable
             default:
                 _visit?.Responded();
                 return OutcomeUnknown(
-                    "the wait timed out, but it is unknown whether the queue was left: "
-                        + "the same owner may retry, or its lease ends"
+                    "the wait timed out, but it is unknown whether the request has left the lock's queue: the same "
+                        + "owner may retry, or let its lease expire"
                 );
         }
     }
@@ -354,8 +354,8 @@ internal sealed class LockAcquisition : Write, IDisposable
         _request.DiscardStoredOutcome();
         var (row, revision) = Node.Locks.Queue.Read(_acquire.Name);
         var lost =
-            $"the lock was acquired under this key with fence {fence}, "
-            + $"and it is no longer held with that fence; retry with another key";
+            $"the lock was acquired under this idempotency key with fence {fence}, and it is no longer held with "
+            + "that fence; retry with another key";
         var problem = row?.Holder is { } holder
             ? LeaseChecks.Held(holder.Owner, row.Fence, holder.Since, revision, lost)
             : new Problem(ProblemCode.Conflict, lost) { Revision = revision };

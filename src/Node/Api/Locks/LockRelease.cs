@@ -57,7 +57,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
                         taken.Fence,
                         taken.SinceMicros,
                         outcome.Revision,
-                        "the lock is held by another, or with another fence"
+                        "the lock is held by another owner, or with another fence"
                     ) with
                     {
                         Retryable = false,
@@ -88,7 +88,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
         }
 
         return new Result.Rejected(
-            new Problem(ProblemCode.CommitTimeout, "it is unknown whether the queue was left")
+            new Problem(ProblemCode.CommitTimeout, "it is unknown whether the request has left the lock's queue")
             {
                 Outcome = ProblemOutcome.Unknown,
                 Retryable = true,

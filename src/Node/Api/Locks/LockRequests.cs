@@ -45,12 +45,15 @@ internal static class LockRequests
         guards = [.. prefixes.Select(prefix => new Guard(table ?? TableNames.KeyValue, prefix)).Distinct()];
         if (table is not null && prefixes.Count == 0)
         {
-            return Problem.Malformed("guard-table", "guard-table needs guard: what the keys of that table begin with");
+            return Problem.Malformed("guard-table", "guard-table needs guard: the key prefix to guard in that table");
         }
 
         if (table is not null && table != TableNames.KeyValue && !TableNames.IsValid(table))
         {
-            return Problem.Malformed("guard-table", $"guard-table is no table of users: {TableNames.Form}");
+            return Problem.Malformed(
+                "guard-table",
+                $"guard-table is not a valid name of a user table: {TableNames.Form}"
+            );
         }
 
         if (table is not null && RequestRouter.Leaderless(node, table) is not null)
@@ -77,7 +80,7 @@ internal static class LockRequests
         }
 
         return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > FieldLimits.MaximumKeyLength)
-            ? Problem.Malformed("guard", $"guard has at most {FieldLimits.MaximumKeyLength} bytes, as a key has")
+            ? Problem.Malformed("guard", $"guard must have at most {FieldLimits.MaximumKeyLength} bytes, like a key")
             : null;
     }
 

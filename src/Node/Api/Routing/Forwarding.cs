@@ -116,7 +116,10 @@ internal static class Forwarding
     /// <summary>The error for a request that no leader responded to in time.</summary>
     public static Problem TimedOut(RequestContext request) =>
         request.MayBeApplied
-            ? new Problem(ProblemCode.CommitTimeout, "the leader did not respond in time; it may be done")
+            ? new Problem(
+                ProblemCode.CommitTimeout,
+                "the leader did not respond in time; the request may or may not have been applied"
+            )
             {
                 Outcome = ProblemOutcome.Unknown,
                 Retryable = true,

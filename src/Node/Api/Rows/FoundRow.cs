@@ -40,7 +40,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
 
         var row = view.Get(table, key, at);
         var problem = row is null
-            ? new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
+            ? new Problem(ProblemCode.Absent, "there is no row with this key") { Revision = revision }
             : Rejections.OfIfMatch(request.Options, row.Revision, revision);
         var isShared = !found.Definition.Sites.IsEmpty;
         return new(problem, found, row, Conflicts: isShared ? CountOtherVersions(view, found, key, at) : 0);

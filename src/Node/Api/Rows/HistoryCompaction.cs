@@ -55,12 +55,15 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
                 return Problem.Malformed(AgeMember, $"'{RevisionMember}' and '{AgeMember}' can't both be specified");
             }
 
-            return raises ? Problem.Malformed(RaiseMember, $"'{RaiseMember}' goes with '{RevisionMember}'") : null;
+            return raises ? Problem.Malformed(RaiseMember, $"'{RaiseMember}' requires '{RevisionMember}'") : null;
         }
 
         if (!hasRevision)
         {
-            return Problem.Malformed(RevisionMember, "revision is missing: the oldest one that stays readable");
+            return Problem.Malformed(
+                RevisionMember,
+                "revision is missing: specify the oldest revision to keep readable"
+            );
         }
 
         return raises && revision > Operation.Compact.HighestRaise
@@ -85,7 +88,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             return Plan.Reject(
                 Problem.Malformed(
                     RevisionMember,
-                    $"revision {revision} has not happened yet; with \"{RaiseMember}\":true it happens now"
+                    $"revision {revision} has not happened yet; add \"{RaiseMember}\":true to raise the cluster's "
+                        + "revision to it"
                 )
             );
         }
@@ -102,9 +106,8 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             return Plan.Reject(
                 new Problem(
                     ProblemCode.Conflict,
-                    $"raising the revision drops all history, and these subscriptions would be lost: "
-                        + $"{string.Join(", ", names)}; "
-                        + $"with \"{ForceMember}\":true it is done",
+                    "raising the revision drops all history, and these subscriptions would be lost: "
+                        + $"{string.Join(", ", names)}; add \"{ForceMember}\":true to raise it anyway",
                     RaiseMember
                 )
             );

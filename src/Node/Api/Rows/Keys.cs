@@ -25,15 +25,15 @@ internal static class Keys
                 field,
                 $"{field} has a malformed percent escape: % and two hexadecimal digits are expected"
             ),
-            [] when !mayBeEmpty => Problem.Malformed(field, $"{field} is empty: it has 1 to {max} bytes"),
+            [] when !mayBeEmpty => Problem.Malformed(field, $"{field} is empty: it must have 1 to {max} bytes"),
             _ when key.Length > max => Problem.Malformed(
                 field,
-                $"{field} has {key.Length} bytes: it has at most {max}"
+                $"{field} has {key.Length} bytes: it must have at most {max}"
             ),
             _ when isOpaque => null,
             _ when !mayBeEmpty && key.Contains((byte)0) => Problem.Malformed(
                 field,
-                $"{field} has a NUL, which no URL can carry"
+                $"{field} contains a NUL byte, which no URL can carry"
             ),
             _ when !Utf8.IsValid(key) => Problem.Malformed(field, $"{field} is not UTF-8"),
             _ => null,

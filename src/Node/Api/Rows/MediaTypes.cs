@@ -16,7 +16,7 @@ internal static class MediaTypes
 
         if (type.Length == 0 || type.AsSpan().ContainsAnyExceptInRange(' ', '~'))
         {
-            return "is empty, or has other characters than those of printable ASCII";
+            return "is empty, or has characters that are not printable ASCII";
         }
 
         return null;

@@ -40,7 +40,7 @@ internal static class RowLimits
             ? null
             : new Problem(
                 ProblemCode.TooLarge,
-                $"an imported row may have {MaxImportedRow} bytes, not {row.Length}",
+                $"an imported row may have at most {MaxImportedRow} bytes, not {row.Length}",
                 "body"
             );
     }

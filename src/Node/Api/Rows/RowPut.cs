@@ -68,7 +68,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
                     request.Options.When.Accepts(currentRevision)
                         ? new Problem(
                             ProblemCode.Absent,
-                            "there is no row of this key, and the table makes its keys itself: POST the row"
+                            "there is no row with this key, and the table generates its own keys: POST the row"
                         )
                         {
                             Revision = rejected.Revision,
@@ -105,9 +105,9 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             ? null
             : new Problem(
                 ProblemCode.Conflict,
-                $"the keys of {found.Name} are revisions, and this one is none up to {current}, "
-                    + $"so a later insert could "
-                    + "replace the row; nothing was done. Import the rows into a table whose keys are given",
+                $"the keys of {found.Name} are revisions, and this key is not a revision up to {current}, so a later "
+                    + "insert could replace the row; nothing was done. Import the rows into a table whose keys are "
+                    + "given by the client",
                 "key"
             );
     }

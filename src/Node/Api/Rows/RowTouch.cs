@@ -25,7 +25,8 @@ internal sealed class RowTouch(string table, byte[] key, long ttlMs) : TableWrit
             return Plan.Reject(
                 Problem.Malformed(
                     "ttl",
-                    "a PATCH can't move the expiry in a shared table: keep the row's lease alive, or PUT it with a ttl"
+                    "a PATCH can't change a row's expiry in a shared table: keep the row's lease alive, or PUT it "
+                        + "with a ttl"
                 )
             );
         }

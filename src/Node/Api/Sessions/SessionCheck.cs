@@ -63,7 +63,7 @@ internal static class SessionCheck
         request.Options.OtherSites is { Arrival: not null }
             ? Problem.Malformed(
                 HeaderNames.Session,
-                $"{HeaderNames.Session} is of another site, and {what} holds at one site only; nothing was done"
+                $"{HeaderNames.Session} is from another site, and {what} is valid at one site only; nothing was done"
             )
             : null;
 }

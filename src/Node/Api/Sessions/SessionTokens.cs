@@ -28,7 +28,7 @@ internal sealed class SessionTokens(NodeServices node)
     /// <summary>A token's time if it is unknown. No link passes it, so other sites compare only revisions.</summary>
     private const long UnknownTime = long.MaxValue;
 
-    private const string NoToken = "holds no session token: send back the Raft-Session of a response";
+    private const string NoToken = "is not a valid session token: send back the Raft-Session header of a response";
 
     private OwnSite? Self => node.Sites.Sessions.Self;
 
@@ -91,7 +91,10 @@ internal sealed class SessionTokens(NodeServices node)
             {
                 var isOfOtherCluster =
                     latest.Site.FirstId != self?.FirstId && latest.ClusterId != node.History.ClusterId;
-                var hint = self is not null && isOfOtherCluster ? ". Another site must be linked, and run 0.5.0" : "";
+                var hint =
+                    self is not null && isOfOtherCluster
+                        ? ". To use a session from another site, that site must be linked and run 0.5.0 or later"
+                        : "";
                 return SessionCheck.Rejection(field, error + hint, latest);
             }
 

@@ -42,7 +42,8 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
         var isNew = body is not null && before?.IndexOf(name) < 0;
         var warning = body switch
         {
-            null => "the values stay hidden in the rows, and are erased if this column alone is added again",
+            null => "the dropped column's values stay hidden in the rows, and are erased if this column alone is added "
+                + "again",
             _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
             _ when before is not null
                     && !(Erases && isNew)

@@ -49,7 +49,7 @@ internal sealed class EnsurePlan
         Conflict(
             index,
             keys.ToList() is [var one, var other, ..]
-                ? $"can't be built: {reason}, such as '{one}' and '{other}'. Mend the rows, and ensure the table again"
+                ? $"can't be built: {reason}, such as '{one}' and '{other}'. Fix the rows, and ensure the table again"
                 : $"has failed: {reason}"
         );
 
@@ -88,7 +88,10 @@ internal sealed class EnsurePlan
 
             if (found is null && ++count > TableIndex.MaxPerTable)
             {
-                return Conflict(define.Name, $"is one too many: a table may have {TableIndex.MaxPerTable}");
+                return Conflict(
+                    define.Name,
+                    $"can't be added: a table may have at most {TableIndex.MaxPerTable} indexes"
+                );
             }
 
             if (IndexChecks.CheckNew(definition ??= DefinitionToStore(), define, out var columns) is { } unfit)

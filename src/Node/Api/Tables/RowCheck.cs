@@ -221,7 +221,8 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     private static Problem TookTooLong() =>
         new(
             ProblemCode.Overloaded,
-            "the table's rows could not be checked in time, and its definition is unchanged: allow more with Raft-Wait"
+            "the table's rows could not be checked in time, and its definition is unchanged: allow more time with "
+                + "Raft-Wait"
         )
         {
             Retryable = true,

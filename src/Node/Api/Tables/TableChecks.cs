@@ -18,7 +18,7 @@ internal static class TableChecks
 
     public static Problem? CheckWritable(string field, string table) =>
         SystemTables.IsSystem(table)
-            ? Problem.Malformed(field, $"{table} is the cluster's own table: it can be read, not written")
+            ? Problem.Malformed(field, $"{table} is a system table: it can be read, not written")
             : null;
 
     public static Problem Absent(string table, string? field = null) =>
@@ -29,9 +29,9 @@ internal static class TableChecks
     public static Problem NeedsLeader(string table, string field) =>
         Problem.Malformed(
             field,
-            $"{table} has no leader, which transactions, batches, locks and the change feed need: "
-                + $"read and write its rows one by one at "
-                + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done"
+            $"{table} has no leader, so it does not support transactions, batches, locks or the change feed: read "
+                + $"and write its rows one by one at /v1/tables/{table}/rows/KEY, or use a table with a leader; "
+                + "nothing was done"
         );
 
     /// <summary>
@@ -59,7 +59,8 @@ internal static class TableChecks
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
             ? new Problem(
                 ProblemCode.TableConflict,
-                $"{table} is shared, and its rows would go at all sites: 'raftctl table unshare {table}' first",
+                $"{table} is shared, and dropping it would delete its rows at all sites: run 'raftctl table unshare "
+                    + $"{table}' first",
                 "table"
             )
             : null;
@@ -69,15 +70,15 @@ internal static class TableChecks
     public static Problem NoHistory() =>
         Problem.Malformed(
             "rev",
-            "rev applies only to tables with a leader: this one has no history, "
-                + "and keeps the newest version alone; leave rev out, or use a table with a leader"
+            "rev applies only to tables with a leader: this one has no history, and keeps only the newest version; "
+                + "leave rev out, or use a table with a leader"
         );
 
     /// <summary>Rejects the delete of a range in a table without a leader.</summary>
     public static Problem NoRangeDelete(Table table) =>
         Problem.Malformed(
             "method",
-            $"a range is removed at one moment, which needs a table with a leader; "
-                + $"in {table.Name} remove the rows one by one, or drop the table and create it again"
+            $"a range delete is atomic, so it needs a table with a leader; in {table.Name} remove the rows one by "
+                + "one, or drop the table and create it again"
         );
 }

@@ -198,7 +198,8 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
     /// <summary>Stores the union of the wanted definition and the one that the table has by then.</summary>
     private sealed class UnionWrite(WantedTable wanted) : TablePut(wanted.Name, wanted.Requested, isForced: false)
     {
-        public static Problem Needless { get; } = new(ProblemCode.Conflict, "another request has made the change");
+        public static Problem Needless { get; } =
+            new(ProblemCode.Conflict, "another request has already made this change");
 
         public List<SchemaChange> Changes { get; private set; } = [];
 

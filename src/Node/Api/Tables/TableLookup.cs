@@ -51,7 +51,11 @@ internal sealed class TableListing : Lookup
             {
                 var history = begins is { } time ? $"begins at {time.UtcDateTime:O}" : "is empty";
                 return new Result.Rejected(
-                    new Problem(ProblemCode.Compacted, $"that time can't be read: the history {history}", "at")
+                    new Problem(
+                        ProblemCode.Compacted,
+                        $"the table can't be read as of that time: the history {history}",
+                        "at"
+                    )
                     {
                         OldestRevision = view.OldestRevision,
                         Revision = view.Position.Revision,

@@ -30,8 +30,9 @@ namespace RaftCluster.Node.Api;
 internal partial class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
 {
     private const string PlacedAtVoters =
-        "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
-        + "has --weight 0. For a replica on every voter and no other member, make the table with \"n\":\"all\"";
+        "n is the number of voters, and the table is sharded, so a read replica that joins later gets rows unless "
+        + "it has --weight 0. For a replica on every voter and no other member, create the table with "
+        + "\"n\":\"all\"";
 
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
 

@@ -30,7 +30,7 @@ internal sealed record WantedTable(
             index = IndexChecks.Read(members, table, members.Text("name") ?? "");
             if (!TableNames.IsValid(index.Name))
             {
-                members.Fail(new ValidationError("name", $"is not a valid name of an index: {TableNames.Form}"));
+                members.Fail(new ValidationError("name", $"is not a valid index name: {TableNames.Form}"));
             }
 
             return members.Fault

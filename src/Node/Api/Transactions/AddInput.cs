@@ -26,7 +26,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         var amount = ReadAmount(reader);
         if (column is null && TableNames.HasObjects(head.Table))
         {
-            reader.Fail("column", "is missing: a row has several");
+            reader.Fail("column", "is missing: specify the column to add to");
         }
 
         if (column is not null && Column.CheckName(column) is { } error)

@@ -13,7 +13,7 @@ internal sealed class AppendInput(OperationHead head, Operation.Append parsed) :
     {
         if (TableNames.HasObjects(head.Table))
         {
-            reader.Fail("table", "has JSON objects for rows: patch changes those, and append is for kv");
+            reader.Fail("table", "stores JSON objects, and append works only on kv: use patch instead");
         }
 
         var key = reader.RequiredKey(head.Table);

@@ -99,7 +99,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         reader.Fail(
             present.Count == 0 ? "" : present[1],
             present.Count == 0
-                ? $"specifies nothing to check: one of {string.Join(", ", _subjects)}"
+                ? $"specifies nothing to check: it needs one of {string.Join(", ", _subjects)}"
                 : $"can't be combined with {present[0]}: a condition checks one thing"
         );
         return null;
@@ -114,7 +114,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
 
         if (!Where.TryParse(reader.Text("op"), out var comparison))
         {
-            reader.Fail("op", "is one of eq, ne, lt, le, gt, ge");
+            reader.Fail("op", "must be one of eq, ne, lt, le, gt, ge");
         }
 
         return comparison;
@@ -133,7 +133,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             case "exists":
                 if (comparison is not (Comparison.Equal or Comparison.NotEqual))
                 {
-                    reader.Fail("op", "is eq or ne: a row is there or not");
+                    reader.Fail("op", "must be eq or ne in a condition on exists");
                 }
 
                 return Always(
@@ -178,7 +178,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
 
         if (!reader.Has("value"))
         {
-            reader.Fail("value", "is missing: what is the column compared with?");
+            reader.Fail("value", "is missing: specify the value to compare the column with");
         }
 
         var value = reader.Optional("value");
@@ -200,12 +200,12 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     {
         if (reader.Has("value64"))
         {
-            reader.Fail("value64", "is for kv: the rows of other tables are JSON objects");
+            reader.Fail("value64", "applies only to kv: the rows of other tables are JSON objects");
         }
 
         if (comparison != Comparison.Equal)
         {
-            reader.Fail("op", "is eq for a whole row; compare its columns one by one");
+            reader.Fail("op", "must be eq to compare a whole row; for other operators, compare single columns");
         }
 
         var value = reader.Optional("value") ?? default;
@@ -216,7 +216,8 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             {
                 return new ValidationError(
                     "value",
-                    "can't be compared where rows have no columns: compare members one by one, with column"
+                    "can't be compared with a whole row in a table without defined columns: use column to compare "
+                        + "single fields"
                 );
             }
 

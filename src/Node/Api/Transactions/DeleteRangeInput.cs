@@ -15,7 +15,7 @@ internal sealed class DeleteRangeInput(OperationHead head, Operation.DeleteRange
         var all = reader.Flag("all");
         if (!all && range.Start.IsEmpty && range.End.IsEmpty)
         {
-            reader.Fail("", "names every row: to remove them all, say \"all\":true");
+            reader.Fail("", "covers every row: to remove them all, specify \"all\":true");
         }
 
         return new(head, new Operation.DeleteRange(head.Table, range.Start, range.End));

@@ -13,7 +13,7 @@ internal static class OpaqueValue
         {
             if (reader.Has("value"))
             {
-                reader.Fail("value64", "can't be combined with value: one or the other");
+                reader.Fail("value64", "can't be combined with value: specify only one of them");
             }
 
             return reader.Base64("value64") ?? [];

@@ -41,8 +41,8 @@ internal sealed record OperationForm(
         reader.Fail(
             "op",
             name.Length == 0
-                ? $"is missing: one of {string.Join(", ", names)}"
-                : $"is one of {string.Join(", ", names)}{NearestName.Hint(name, names)}"
+                ? $"is missing: specify one of {string.Join(", ", names)}"
+                : $"must be one of {string.Join(", ", names)}{NearestName.Hint(name, names)}"
         );
         return null;
     }

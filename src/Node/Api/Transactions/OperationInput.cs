@@ -50,7 +50,7 @@ internal abstract class OperationInput(OperationHead head)
         var table = ConditionInput.TableOf(reader);
         if (form?.Effect != OperationEffect.Reads && TableChecks.CheckWritable("table", table) is not null)
         {
-            reader.Fail("table", "is the cluster's own table: it can be read, not written");
+            reader.Fail("table", "is a system table: it can be read, not written");
         }
 
         if (reader.Fault is null)

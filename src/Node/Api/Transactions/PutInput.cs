@@ -65,7 +65,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         {
             return new ValidationError(
                 "key",
-                $"can't be given: {table.Name} makes its keys itself; " + $"to change a row, patch it"
+                $"can't be given: {table.Name} generates its own keys; to change a row, patch it"
             );
         }
 

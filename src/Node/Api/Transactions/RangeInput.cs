@@ -18,7 +18,7 @@ internal sealed class RangeInput(OperationHead head, Operation.Range parsed) : O
         var order = reader.Text("order");
         if (order is not (null or "asc" or "desc"))
         {
-            reader.Fail("order", "is asc or desc");
+            reader.Fail("order", "must be asc or desc");
         }
 
         return new(head, new Operation.Range(head.Table, range.Start, range.End, limit, keys, count, order == "desc"));

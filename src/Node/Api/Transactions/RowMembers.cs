@@ -21,7 +21,7 @@ internal static class RowMembers
         {
             if (key is not null)
             {
-                reader.Fail($"{name}64", $"can't be combined with {name}: one or the other");
+                reader.Fail($"{name}64", $"can't be combined with {name}: specify only one of them");
             }
 
             key = reader.Base64($"{name}64");
@@ -91,7 +91,7 @@ internal static class RowMembers
         var id = Numbers.Read(reader.Text(name)!, 1, long.MaxValue);
         if (id is null)
         {
-            reader.Fail(name, "is not a lease: an integer from 1 is expected");
+            reader.Fail(name, "is not a lease id: a positive integer is expected");
         }
 
         return id;

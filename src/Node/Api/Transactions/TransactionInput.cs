@@ -118,7 +118,7 @@ internal sealed record TransactionInput(
         {
             return new ValidationError(
                 PathOf("if"),
-                $"compares more than {Transaction.MaximumOperations} columns and other things"
+                $"has more than {Transaction.MaximumOperations} comparisons, counting one for each compared column"
             );
         }
 
@@ -207,7 +207,7 @@ internal sealed record TransactionInput(
         {
             return new ValidationError(
                 PathOf(Then.Length >= Else.Length ? "then" : "else"),
-                $"makes the operations more than {Transaction.MaximumOperations}, those of both branches together"
+                $"exceeds the limit of {Transaction.MaximumOperations} operations for both branches together"
             );
         }
 
@@ -218,7 +218,7 @@ internal sealed record TransactionInput(
             ? null
             : new ValidationError(
                 $"{other.Path}.ttl",
-                "differs from that of an earlier put: " + "a transaction creates one lease"
+                "differs from that of an earlier put: a transaction can create only one lease"
             );
     }
 

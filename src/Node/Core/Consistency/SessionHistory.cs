@@ -35,7 +35,7 @@ internal sealed partial class SessionHistory(
 )
 {
     private const string EarlierClusterError =
-        "is of an earlier cluster with the same members: this one restarted with empty folders";
+        "is from an earlier cluster with the same members: this one restarted with empty directories";
 
     /// <summary>No cluster is restored 2^30 times, so an epoch with this bit set is a random mark.</summary>
     private const int MarkBit = 1 << 30;
@@ -124,7 +124,7 @@ internal sealed partial class SessionHistory(
         {
             // The store lists only the newest timelines, and the position is older than all of them.
             case PositionVerdict.Forgotten:
-                return $"is older than the last {Timelines.MaxCount} changes of the leader";
+                return $"is older than the last {Timelines.MaxCount} leader changes";
             case PositionVerdict.Lost:
             case PositionVerdict.Ahead when isCaughtUp:
                 Volatile.Write(ref _lostPositionAt, UnixTime.ToMicroseconds(time.GetUtcNow()));
@@ -181,7 +181,8 @@ internal sealed partial class SessionHistory(
         var unmarked = isMarked ? token.History with { Epoch = 1 } : token.History;
         if (unmarked != cluster)
         {
-            return $"is of {unmarked}, and this is {cluster}: a restored backup and a recovery begin another history";
+            return $"is from {unmarked}, and this is {cluster}: a restore or a recovery starts another history "
+                + "(incarnation) of the cluster";
         }
 
         // Case 2: only the marks differ. But a node without data can't decide that. Such a node also gives out tokens
@@ -213,19 +214,18 @@ internal sealed partial class SessionHistory(
     [LoggerMessage(
         33,
         LogLevel.Warning,
-        "rejected a client of an earlier cluster with the same members: this cluster "
-            + "restarted with empty folders. Restart all clients of the earlier one, since its revisions, "
-            + "fences and lease "
-            + "ids mean other things here"
+        "rejected a client of an earlier cluster with the same members: this cluster restarted with empty "
+            + "directories. Restart all clients of the earlier one, since its revisions, fences and lease ids mean "
+            + "other things here"
     )]
     private static partial void LogEarlierClient(ILogger logger);
 
     [LoggerMessage(
         36,
         LogLevel.Warning,
-        "rejected a client that has seen a revision {Revision} which this cluster has lost. If the nodes were started "
-            + "on a snapshot of their disks, the writes since then are gone, and ETags, fences and generated keys "
-            + "come twice"
+        "rejected a client that has seen a revision {Revision} which this cluster has lost. If the nodes were "
+            + "started on a snapshot of their disks, the writes since then are gone, and ETags, fences and "
+            + "generated keys may be issued a second time"
     )]
     private static partial void LogRollback(ILogger logger, long revision);
 }

@@ -47,7 +47,7 @@ internal static class SiteIds
     internal sealed class Converter : JsonConverter<ulong>
     {
         public override ulong Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
-            SiteIds.Read(reader.GetString()) ?? throw new JsonException("an id is 16 hexadecimal digits");
+            SiteIds.Read(reader.GetString()) ?? throw new JsonException("an id must be 16 hexadecimal digits");
 
         public override void Write(Utf8JsonWriter writer, ulong value, JsonSerializerOptions options) =>
             writer.WriteStringValue(Text(value));

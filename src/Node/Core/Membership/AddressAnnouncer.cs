@@ -144,7 +144,11 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         return members.FirstOrDefault(member => member.Id == options.Node) is { } listed && listed != options.Self;
     }
 
-    [LoggerMessage(12, LogLevel.Information, "the members know node {Node} at {Url} and {Peer} now")]
+    [LoggerMessage(
+        12,
+        LogLevel.Information,
+        "node {Node} has announced its new addresses to the members: {Url} and {Peer}"
+    )]
     private static partial void LogMoved(ILogger log, string node, string url, string peer);
 
     [LoggerMessage(

@@ -18,9 +18,16 @@ internal sealed record MembersBody(
         "The newest format of log entries that may be proposed. The same entry sets it, and it is never lowered."
     )]
         int StateVersion = 0,
-    [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
+    [Described(
+        "The id of the cluster's incarnation. It changes with a restore, a recovery, or a start with empty data "
+            + "directories.",
+        HexDigits = 16
+    )]
         string? HistoryId = null,
-    [Described("Which writes a removal may have lost, or that a stated promotion may not hold.")] string? Warning = null
+    [Described(
+        "A warning that removing the member may have lost writes, or that the requested promotion mode may not apply."
+    )]
+        string? Warning = null
 )
 {
     /// <summary>Converts it to a configuration.</summary>
@@ -47,18 +54,19 @@ internal sealed record MemberBody(
     string Id,
     [Described(Words = typeof(MemberRole))] string Role,
     [Described(
-        "How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all.",
+        "How it becomes a voter: automatically when it has caught up, when the role voter is requested, or never.",
         Words = typeof(Promotion)
     )]
         string Promote,
     [Described("The base URL of its HTTP API: http://HOST:PORT, the host an IP address or a DNS name.")] string Url,
     [Described("Where it listens for the other nodes: HOST:PORT.")] string Peer,
     [Described("The last entry known to be on its disk.")] long? MatchIndex = null,
-    [Described("How many entries it lacks.")] long? Lag = null,
-    [Described("Milliseconds since it last responded to the leader; absent for never.")] long? LastContactMs = null,
-    [Described("Its zone, for placed tables; absent until such a table is created or an operator sets it.")]
+    [Described("How many entries it is behind the leader.")] long? Lag = null,
+    [Described("Milliseconds since it last responded to the leader; absent if it never has.")]
+        long? LastContactMs = null,
+    [Described("Its zone, for sharded tables; absent until such a table is created or an operator sets it.")]
         string? Zone = null,
-    [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null,
+    [Described("Its share of the partitions of sharded tables; absent when the zone is absent.")] int? Weight = null,
     [Described("From 0 to 1000. The healthy voter with the highest priority leads.")]
         int Priority = ConfiguredMember.DefaultPriority,
     [Described("Present once its priority was set. Its option --priority has no effect from then on.")]
@@ -67,7 +75,9 @@ internal sealed record MemberBody(
         bool? Replica = null,
     [Described("Its node's option --zone; absent until the cluster has a read replica.")] string? NodeZone = null,
     [Described("The member from which a read replica gets the log and snapshots.")] string? FedBy = null,
-    [Described("Present for a learner whose promote was stated as auto. Its option --promote then has no effect.")]
+    [Described(
+        "Present for a learner whose promote was explicitly set to auto. Its option --promote then has no effect."
+    )]
         bool? PromoteAssigned = null
 )
 {
@@ -106,7 +116,9 @@ internal sealed record MemberBody(
                 IsReplica = Replica is true,
                 Zone = NodeZone,
             }
-            : throw new InvalidDataException($"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is no member");
+            : throw new InvalidDataException(
+                $"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is not a valid member"
+            );
 }
 
 /// <summary>The names of roles and promotion modes in the HTTP API.</summary>

@@ -219,7 +219,9 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             // The body came from an intermediary, so only the status counts.
         }
 
-        var why = $"{Addresses.Format(url)} says {(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
+        var why =
+            $"{Addresses.Format(url)} responded with "
+            + $"{(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
 
         // An unknown outcome is retried too, because joining is idempotent.
         return (int)status >= 500 || problem is { Retryable: true }

@@ -101,8 +101,8 @@ internal static class DefaultMistakes
     private static string Describe(string word, string meant)
     {
         var proposal = meant == "null" ? "a column that may be null, without a default" : $"\"{meant}\"";
-        return $"the word '{word}' in every row; did you mean {proposal}? "
-            + $"The word itself is {{\"constant\":\"{word}\"}}";
+        return $"the word '{word}' in every row; did you mean {proposal}? For the literal word, use "
+            + $"{{\"constant\":\"{word}\"}}";
     }
 
     /// <summary>

@@ -78,8 +78,8 @@ internal static class DefinitionChange
             return new ValidationError(
                 "columns",
                 before.IsFree
-                    ? "can't be given to a table whose rows are any JSON objects: make a new table"
-                    : "can't be dropped altogether: make a new table, whose rows are any JSON objects"
+                    ? "can't be given to a table whose rows are any JSON objects: create a new table"
+                    : "can't be dropped altogether: create a new table, whose rows are any JSON objects"
             );
         }
 
@@ -100,8 +100,8 @@ internal static class DefinitionChange
             {
                 return new ValidationError(
                     path,
-                    $"can't be merged as {specified.Merge.Name()}: it is {old.Merge.Name()}, "
-                        + $"and the rows are kept by that"
+                    $"can't be merged as {specified.Merge.Name()}: it is {old.Merge.Name()}, and the stored rows "
+                        + "depend on that rule"
                 );
             }
 
@@ -161,7 +161,7 @@ internal static class DefinitionChange
             ? new ValidationError(
                 "columns",
                 $"would drop or narrow {lost}, and "
-                    + (before.IsEnsured ? "the table was ensured" : "--protect-columns is set")
+                    + (before.IsEnsured ? "the table is managed with ensure" : "--protect-columns is set")
                     + ": use ensure, change single columns, or name the definition's revision in If-Match"
             )
             : null;

@@ -26,7 +26,7 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
             retained.Add("sites");
             warnings.Add(
                 $"the table is still shared among {string.Join(", ", after.Sites)}, so its writes and deletes reach "
-                    + "all of them. To end that, state \"sites\":[]"
+                    + "all of them. To stop sharing it, specify \"sites\":[]"
             );
         }
 
@@ -60,8 +60,8 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
         if (before is null && requested.N > 0 && stored.Partitions == 0)
         {
             warnings.Add(
-                "n is the number of voters, so every voter has all rows and other members have none. To place a table "
-                    + "on any members, state partitions too"
+                "n is the number of voters, so every voter has all rows and other members have none. To shard the "
+                    + "table across all members, specify partitions too"
             );
         }
 

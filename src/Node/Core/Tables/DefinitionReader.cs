@@ -48,13 +48,13 @@ internal static class DefinitionReader
         // This is no member of a definition either, but it gets a better message than "unknown".
         if (reader.Has("history"))
         {
-            const string Detail = "can't be specified for one table: a node's --keep-history is for all";
+            const string Detail = "can't be specified for one table: a node's --keep-history applies to all tables";
             reader.Fail("history", new ValidationError("history", Detail, ValidationErrorKind.NotSupported));
         }
 
         if (reader.Text("name") is { } specified && specified != table)
         {
-            reader.Fail("name", $"is not the name in the path, '{table}'");
+            reader.Fail("name", $"must match the name in the path, '{table}'");
         }
 
         // A caller may send back the definition that it has read.
@@ -105,7 +105,7 @@ internal static class DefinitionReader
         columns = [];
         if (json.ValueKind != JsonValueKind.Array)
         {
-            return new ValidationError("", "is an array: [{\"name\":\"age\",\"type\":\"number\"}]");
+            return new ValidationError("", "must be an array: [{\"name\":\"age\",\"type\":\"number\"}]");
         }
 
         if (json.GetArrayLength() > TableDefinition.MaxColumns)
@@ -151,7 +151,7 @@ internal static class DefinitionReader
                 var formats = ColumnKind.All.Where(static kind => kind.Format is not null);
                 reader.Fail(
                     "format",
-                    $"is {string.Join(", or ", formats.Select(kind => $"{kind} for a {kind.Name}"))}"
+                    $"must be {string.Join(", or ", formats.Select(kind => $"{kind} for a {kind.Name}"))}"
                 );
             }
         }
@@ -201,7 +201,7 @@ internal static class DefinitionReader
         name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
         if (name is null)
         {
-            return new ValidationError("", "is a string");
+            return new ValidationError("", "must be a string");
         }
 
         return Column.CheckName(name) is { } wrong ? new ValidationError("", wrong) : null;
@@ -215,7 +215,7 @@ internal static class DefinitionReader
             ? null
             : new ValidationError(
                 "",
-                $"is one of {string.Join(", ", ColumnKind.Names)}{NearestName.Hint(text ?? "", ColumnKind.Names)}"
+                $"must be one of {string.Join(", ", ColumnKind.Names)}{NearestName.Hint(text ?? "", ColumnKind.Names)}"
             );
     }
 
@@ -224,7 +224,7 @@ internal static class DefinitionReader
         limit = WholeNumber.Of(json);
         return json.ValueKind == JsonValueKind.Null || limit >= 0
             ? null
-            : new ValidationError("", "is an integer from 0, or null for no limit");
+            : new ValidationError("", "must be a non-negative integer, or null for no limit");
     }
 
     /// <summary>
@@ -236,6 +236,6 @@ internal static class DefinitionReader
         key = isRevision ? TableKey.Revision : TableKey.Given;
         return isRevision || (json.ValueKind == JsonValueKind.String && json.ValueEquals("given"))
             ? null
-            : new ValidationError("", "is \"given\" or \"revision\"");
+            : new ValidationError("", "must be \"given\" or \"revision\"");
     }
 }

@@ -68,7 +68,10 @@ internal sealed class DefinitionUnion
             { IsFree: false } when _stored.IsFree => Differs("columns", "takes any JSON objects"),
             { Leaderless: not null } when _stored.Leaderless is null => Differs("leaderless", "has a leader"),
             { Sites.IsEmpty: false } when _stored.Leaderless is not null => Differs("sites", "has no leader"),
-            _ when stated.TryGetProperty("key", out _) && wanted.Key != _stored.Key => Differs("key", "has other keys"),
+            _ when stated.TryGetProperty("key", out _) && wanted.Key != _stored.Key => Differs(
+                "key",
+                "has a different kind of key"
+            ),
             _ when statesRule && wanted.Conflicts != _stored.Conflicts => Differs(
                 "conflicts",
                 $"has the rule {_stored.Conflicts.Name()}"
@@ -100,8 +103,8 @@ internal sealed class DefinitionUnion
                 case null when column.MustBeGiven:
                     return new(
                         JsonPaths.Member("", column.Name),
-                        "is new, and the programs that don't know it could no longer write: "
-                            + "make it nullable, or give it a default"
+                        "is new, and clients that don't know this column could no longer write: make it nullable, "
+                            + "or give it a default"
                     );
                 case null:
                     columns.Add(column);

@@ -42,8 +42,8 @@ internal static class HomeDefinition
         {
             return new ValidationError(
                 "",
-                $"is an object of up to {MaxHomes} beginnings of keys, each with its site: "
-                    + $"{{\"eu/\":\"eu\",\"\":\"us\"}}"
+                $"must be an object of up to {MaxHomes} key prefixes, each with its site: "
+                    + "{\"eu/\":\"eu\",\"\":\"us\"}"
             );
         }
 
@@ -82,7 +82,7 @@ internal static class HomeDefinition
     {
         if (definition.Conflicts != ConflictRule.Home)
         {
-            return definition.Homes.IsEmpty ? null : new ValidationError("home", "goes with \"conflicts\":\"home\"");
+            return definition.Homes.IsEmpty ? null : new ValidationError("home", "requires \"conflicts\":\"home\"");
         }
 
         if (definition.Leaderless is not null)
@@ -109,7 +109,7 @@ internal static class HomeDefinition
         {
             return new ValidationError(
                 JsonPaths.Member("home", unknownSite.Prefix),
-                $"is none of the table's sites: {string.Join(", ", definition.Sites)}"
+                $"is not one of the table's sites: {string.Join(", ", definition.Sites)}"
             );
         }
 
@@ -142,7 +142,7 @@ internal static class HomeDefinition
         {
             return new ValidationError(
                 "home",
-                $"can't lose '{omitted.Prefix}': " + $"say where its rows are written from now on"
+                $"can't omit the prefix '{omitted.Prefix}': specify which site writes its rows from now on"
             );
         }
 
@@ -188,8 +188,8 @@ internal static class HomeDefinition
         {
             return new ValidationError(
                 JsonPaths.Member("home", prefix),
-                $"is written at {currentSite}, which alone can give it away: change it there. If that site is lost "
-                    + $"for good, {AddForce}"
+                $"has its home at {currentSite}, and only that site can move it: change it there. If that site is "
+                    + $"lost for good, {AddForce}"
             );
         }
 

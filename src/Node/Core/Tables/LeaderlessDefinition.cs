@@ -48,7 +48,7 @@ internal static class LeaderlessDefinition
             return null;
         }
 
-        return new ValidationError("", $"is one of {string.Join(", ", ConflictRules.Names)}");
+        return new ValidationError("", $"must be one of {string.Join(", ", ConflictRules.Names)}");
     }
 
     /// <summary>
@@ -66,7 +66,7 @@ internal static class LeaderlessDefinition
                 ? null
                 : new ValidationError(
                     "conflicts",
-                    "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]"
+                    "applies only to leaderless tables and shared tables: add \"leaderless\":{} or \"sites\":[…]"
                 );
         }
 
@@ -74,7 +74,7 @@ internal static class LeaderlessDefinition
         {
             return new ValidationError(
                 "conflicts",
-                "can't be home, which needs one writing cluster: a table with a leader has that"
+                "can't be home in a leaderless table: that rule needs a table with a leader"
             );
         }
 
@@ -82,25 +82,19 @@ internal static class LeaderlessDefinition
         {
             return new ValidationError(
                 "key",
-                "can't be revision in a table without a leader, which has no order of writes: "
-                    + "leave it out, and POST makes a UUID"
+                "can't be revision in a leaderless table, which has no order of writes: leave it out, and POST "
+                    + "generates a UUID"
             );
         }
 
         if (definition.MaxRows is not null)
         {
-            return new ValidationError(
-                "maxRows",
-                "can't be enforced in a table without a leader: " + "no node knows all writes"
-            );
+            return new ValidationError("maxRows", "can't be enforced in a leaderless table: no node knows all writes");
         }
 
         if (definition.MaxBytes is not null)
         {
-            return new ValidationError(
-                "maxBytes",
-                "can't be enforced in a table without a leader: " + "no node knows all writes"
-            );
+            return new ValidationError("maxBytes", "can't be enforced in a leaderless table: no node knows all writes");
         }
 
         return null;
@@ -117,8 +111,8 @@ internal static class LeaderlessDefinition
             return new ValidationError(
                 "leaderless",
                 before.Leaderless is null
-                    ? "can't be added to a table whose rows the leader writes: make a new table"
-                    : "can't be removed from a table: make a new one"
+                    ? "can't be added to a table that has a leader: create a new table"
+                    : "can't be removed from a table: create a new one"
             );
         }
 
@@ -130,7 +124,7 @@ internal static class LeaderlessDefinition
         {
             return new ValidationError(
                 "conflicts",
-                $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that"
+                $"can't change: it is {before.Conflicts.Name()}, and the stored rows depend on that rule"
             );
         }
 
@@ -229,7 +223,7 @@ internal static class LeaderlessDefinition
             _ => null,
         };
         milliseconds = read ?? 0;
-        return read is null ? new ValidationError("", $"is {RowTtl.Form}") : null;
+        return read is null ? new ValidationError("", $"must be {RowTtl.Form}") : null;
     }
 
     // A majority (null) is the default, and is left out.
@@ -262,7 +256,7 @@ internal static class LeaderlessDefinition
         count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null
-            : new ValidationError("", "is a number of replicas from 1 on, " + "\"majority\" or \"all\"");
+            : new ValidationError("", "must be a number of replicas (1 or more), \"majority\" or \"all\"");
     }
 
     /// <summary>The steps that a patch of a row may have. A name's index is its <c>StepKind</c>.</summary>

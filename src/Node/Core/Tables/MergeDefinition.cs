@@ -18,7 +18,7 @@ internal static class MergeDefinition
         rule = ColumnRule.Newest;
         return json.ValueKind == JsonValueKind.String && ColumnRules.TryParse(json.GetString(), out rule)
             ? null
-            : new ValidationError("", $"is one of {string.Join(", ", ColumnRules.Names)}");
+            : new ValidationError("", $"must be one of {string.Join(", ", ColumnRules.Names)}");
     }
 
     /// <summary>Checks that a column's type and nullability suit its merge rule.</summary>
@@ -33,14 +33,14 @@ internal static class MergeDefinition
         };
         if (type != column.Type)
         {
-            return new ValidationError("merge", $"is {column.Merge.Name()}, and such a column is of type {type}");
+            return new ValidationError("merge", $"is {column.Merge.Name()}, and such a column must be of type {type}");
         }
 
         if (column.Merge != ColumnRule.Newest && column.Nullable)
         {
             return new ValidationError(
                 "nullable",
-                $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value"
+                $"can't be set on a column that is merged as {column.Merge.Name()}: it always has a value"
             );
         }
 
@@ -55,7 +55,7 @@ internal static class MergeDefinition
         || definition.Conflicts == ConflictRule.Merge
         || definition.Columns.All(static column => column.Merge == ColumnRule.Newest)
             ? null
-            : new ValidationError("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
+            : new ValidationError("columns", "have merge rules, which require \"conflicts\":\"merge\"");
 
     /// <summary>
     /// Checks the columns whose numbers are stored as sums from now on, because a number beyond the limits of a sum
@@ -72,7 +72,7 @@ internal static class MergeDefinition
         {
             var error = new ValidationError(
                 JsonPaths.Member("", column.Name),
-                "is a sum, which has at most 1,000 digits before and after the point"
+                "is a sum, which may have at most 1,000 digits before and after the decimal point"
             );
             if (
                 !ColumnCheck.FitsSum(column.ValueInOlderRows)

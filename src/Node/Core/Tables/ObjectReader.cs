@@ -220,7 +220,7 @@ internal sealed class ObjectReader
             return bytes[..length];
         }
 
-        Fail(name, "is no base64");
+        Fail(name, "is not valid base64");
         return null;
     }
 
@@ -241,7 +241,7 @@ internal sealed class ObjectReader
         var name = _json.EnumerateObject().First(member => !unusedNames.Remove(member.Name)).Name;
         var detail = _requestedNames.Contains(name)
             ? "is specified twice"
-            : $"is unknown " + $"here{NearestName.Hint(name, _requestedNames)}";
+            : $"is not a known field{NearestName.Hint(name, _requestedNames)}";
         Fail(name, new ValidationError(JsonPaths.Member("", name), detail));
     }
 

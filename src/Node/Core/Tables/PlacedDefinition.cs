@@ -23,7 +23,7 @@ internal static class PlacedDefinition
 
     private const int DefaultPartitions = 256;
     private const string RecreateAdvice =
-        "make a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
+        "create a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
 
     public static ValidationError? ReadReplicaCount(JsonElement json, out int? n)
     {
@@ -35,7 +35,7 @@ internal static class PlacedDefinition
             _ => null,
         };
         return n is null
-            ? new ValidationError("", "is a number of replicas, from 1 on; without it every voter has a replica")
+            ? new ValidationError("", "must be a number of replicas (1 or more); without it every voter has a replica")
             : null;
     }
 
@@ -46,7 +46,8 @@ internal static class PlacedDefinition
             ? null
             : new ValidationError(
                 "",
-                $"is a power of two from 1 to {StorageKeys.MaxPartitions}; without it there are {DefaultPartitions}"
+                $"must be a power of two from 1 to {StorageKeys.MaxPartitions}; without it there are "
+                    + $"{DefaultPartitions}"
             );
     }
 
@@ -102,11 +103,11 @@ internal static class PlacedDefinition
         var (replicas, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
         if (requested.W > replicas && (isPlaced || requested.W != before?.W))
         {
-            return new ValidationError("leaderless.w", $"is at most {replicas}, {what}");
+            return new ValidationError("leaderless.w", $"must be at most {replicas}, {what}");
         }
 
         return requested.R > replicas && (isPlaced || requested.R != before?.R)
-            ? new ValidationError("leaderless.r", $"is at most {replicas}, {what}")
+            ? new ValidationError("leaderless.r", $"must be at most {replicas}, {what}")
             : null;
     }
 
@@ -119,17 +120,17 @@ internal static class PlacedDefinition
         {
             { N: LeaderlessSettings.All } => new ValidationError(
                 "leaderless.n",
-                $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"
+                $"can't become all, since the table is sharded: specify a number, or {RecreateAdvice}"
             ),
             // With fewer than 15 members, the next case reports their number as the limit instead.
             { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new ValidationError(
                 "leaderless.n",
-                $"is at most {MaxReplicas}"
+                $"must be at most {MaxReplicas}"
             ),
             // An existing table may keep or lower its n, even if the cluster has shrunk below it.
             { N: { } n } when n > cluster.Members && n > (before?.N ?? 0) => new ValidationError(
                 "leaderless.n",
-                $"is at most {cluster.Members}, the number of members with a weight: add members first"
+                $"must be at most {cluster.Members}, the number of members with a weight: add members first"
             ),
             { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions =>
                 new ValidationError(
@@ -158,7 +159,8 @@ internal static class PlacedDefinition
         {
             return new ValidationError(
                 path,
-                $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {RecreateAdvice}"
+                $"can't be used to shard this existing table, of which each of the {cluster.Voters} voters has a "
+                    + $"replica: {RecreateAdvice}"
             );
         }
 
@@ -166,8 +168,8 @@ internal static class PlacedDefinition
         {
             return new ValidationError(
                 path,
-                "can't place a table, because the cluster's revision was raised too high for the ids of partitions: "
-                    + "use \"n\":\"all\""
+                "can't be used to shard a table, because the cluster's revision was raised too high for the ids of "
+                    + "partitions: use \"n\":\"all\""
             );
         }
 
@@ -175,9 +177,9 @@ internal static class PlacedDefinition
         return requested.N > 0
             ? new ValidationError(
                 path,
-                $"needs state version 5 to place a table; until all members have that, n is {cluster.Voters}, the "
-                    + $"number of voters"
+                $"needs state version 5 to shard a table; until all members have that, n is {cluster.Voters}, the "
+                    + "number of voters"
             )
-            : new ValidationError(path, "goes with a number as n: without one, every voter has all rows");
+            : new ValidationError(path, "requires a number for n: without one, every voter has all rows");
     }
 }

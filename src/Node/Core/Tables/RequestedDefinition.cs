@@ -42,7 +42,7 @@ internal sealed record RequestedDefinition(
         var reader = column is null ? null : new ObjectReader(column.Value);
         if (reader?.Text("name") is { } specified && specified != name)
         {
-            reader.Fail("name", $"is not the name in the path, '{name}'");
+            reader.Fail("name", $"must match the name in the path, '{name}'");
         }
 
         if (reader?.Fault is { } fault)

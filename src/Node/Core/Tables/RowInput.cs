@@ -81,7 +81,7 @@ internal static class RowInput
     public static ValidationError? CheckObject(in JsonElement json) =>
         json.ValueKind == JsonValueKind.Object
             ? null
-            : new ValidationError("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
+            : new ValidationError("", $"is {ColumnTypes.Describe(json)}: a row must be a JSON object");
 
     public static ValidationError? Check(Column column, in JsonElement value)
     {
@@ -101,7 +101,7 @@ internal static class RowInput
             ? null
             : new ValidationError(
                 JsonPaths.Member("", column.Name),
-                "is a sum, and has more than 1,000 digits before or after the point"
+                "is a sum, and has more than 1,000 digits before or after the decimal point"
             );
     }
 

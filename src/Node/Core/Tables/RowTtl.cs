@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class RowTtl
 {
-    public const string Form = "a time from 100ms to 365d, as 30m, or never";
+    public const string Form = "a duration from 100ms to 365d, such as 30m, or never";
 
     /// <summary>The TTL in milliseconds; 0 for no expiry, and null for invalid text.</summary>
     public static long? Read(string text)

@@ -51,7 +51,7 @@ internal static class SitesDefinition
         {
             return new ValidationError(
                 "",
-                $"is a list of 2 to {MaxSites} names of sites: [\"eu\",\"us\"]; or [] to end the sharing"
+                $"must be a list of 2 to {MaxSites} site names: [\"eu\",\"us\"]; or [] to stop sharing the table"
             );
         }
 
@@ -63,7 +63,7 @@ internal static class SitesDefinition
             {
                 return new ValidationError(
                     JsonPaths.Item("", names.Count),
-                    names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}"
+                    names.Contains(name) ? "is specified twice" : $"is not a valid site name: {NodeName.Form}"
                 );
             }
 
@@ -84,14 +84,17 @@ internal static class SitesDefinition
 
         if (definition.Leaderless is not null)
         {
-            return new ValidationError("sites", "can't share a table without a leader: a table is one of the two");
+            return new ValidationError(
+                "sites",
+                "can't be set on a leaderless table: a table can be shared or leaderless, but not both"
+            );
         }
 
         if (definition.Key == TableKey.Revision)
         {
             return new ValidationError(
                 "key",
-                "can't be revision in a shared table: " + "two sites would make the same keys"
+                "can't be revision in a shared table: two sites would generate the same keys"
             );
         }
 

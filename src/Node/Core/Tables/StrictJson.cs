@@ -65,7 +65,7 @@ internal static class StrictJson
                 {
                     return new ValidationError(
                         "",
-                        $"has more than {maxTokens} values, names and brackets, which is the most with this node's "
+                        $"has more than {maxTokens} values, names and brackets, which is the limit for this node's "
                             + "memory: send it in parts, or give the nodes more memory",
                         ValidationErrorKind.TooLong
                     );
@@ -85,8 +85,8 @@ internal static class StrictJson
                 tracker.Path,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, "
-                        + $"byte {malformed.BytePositionInLine + 1}"
+                    $"is not JSON: syntax error or unexpected end at line {malformed.LineNumber + 1}, byte "
+                        + $"{malformed.BytePositionInLine + 1}"
                 )
             );
         }
@@ -149,7 +149,7 @@ internal static class StrictJson
                     Count();
                     return IsText(ref reader, out _)
                         ? null
-                        : new ValidationError(Path, "has half of a surrogate pair, which is no text");
+                        : new ValidationError(Path, "has half of a surrogate pair, which is not valid Unicode");
                 case JsonTokenType.Number:
                     Count();
                     return CheckNumber(reader.ValueSpan) is { } wrong ? new ValidationError(Path, wrong) : null;
@@ -198,12 +198,12 @@ internal static class StrictJson
             {
                 return new ValidationError(
                     Path,
-                    "has a member whose name has half of a surrogate pair, " + "which is no text"
+                    "has a field whose name has half of a surrogate pair, which is not valid Unicode"
                 );
             }
 
             level.Name = name;
-            return names.TryAdd(name, true) ? null : new ValidationError(Path, "is there twice");
+            return names.TryAdd(name, true) ? null : new ValidationError(Path, "is specified twice");
         }
 
         /// <summary>
@@ -246,7 +246,7 @@ internal static class StrictJson
     {
         if (number.Length > MaxNumberLength)
         {
-            return $"is a number of {number.Length} characters: at most {MaxNumberLength} are kept";
+            return $"is a number of {number.Length} characters: at most {MaxNumberLength} are allowed";
         }
 
         var exponentAt = number.IndexOfAny((byte)'e', (byte)'E');
@@ -265,7 +265,8 @@ internal static class StrictJson
             && Math.Abs((long)exponent) <= LargestExponent;
         return isBounded
             ? null
-            : $"is a number beyond bounds: its exponent is at most {LargestExponent}, and at least -{LargestExponent}";
+            : $"is a number out of range: its exponent must be at most {LargestExponent}, and at least "
+                + $"-{LargestExponent}";
     }
 
     private sealed class Level

@@ -156,7 +156,7 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public ValidationError UnknownColumn(string column) =>
         new(
             JsonPaths.Member("", column),
-            $"is no column of this "
+            "is not a column of this "
                 + $"table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}"
         );
 

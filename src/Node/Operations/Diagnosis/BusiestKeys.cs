@@ -6,11 +6,11 @@ namespace RaftCluster.Node.Operations.Diagnosis;
 [Described("The uses of a key or a range. The counts of a busy node are estimates.", Name = "BusyKey")]
 internal sealed record BusyKey(
     string Table,
-    [Described("The key, or the start of the range. A long one is cut.")] string Key,
+    [Described("The key, or the start of the range. A long one is truncated.")] string Key,
     bool Range,
     [Described(Minimum = 0)] long Reads,
     [Described(Minimum = 0)] long Writes,
-    [Described("The rows that were read for the requests that name it first.", Minimum = 0)] long Scanned,
+    [Described("The number of rows read by requests whose first key is this one.", Minimum = 0)] long Scanned,
     [Described("The caller with most of the uses, or else one of them. Without tokens, an IP address.")] string Caller
 );
 

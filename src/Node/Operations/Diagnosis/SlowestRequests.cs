@@ -2,7 +2,7 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Operations.Diagnosis;
 
-[Described("A request for rows. Long texts are cut.", Name = "SlowRequest")]
+[Described("A request for rows. Long texts are truncated.", Name = "SlowRequest")]
 internal sealed record SlowRequest(
     string Node,
     [Described("When it ended.")] DateTimeOffset At,
@@ -16,7 +16,7 @@ internal sealed record SlowRequest(
     [Described("The IP address that it came from.")] string? Address,
     [Described("The node that forwarded it.")] string? ForwardedBy,
     [Described("How many rows this node read for it.", Minimum = 0)] long Scanned,
-    [Described("The HTTP status, or the name of gRPC's.")] string Status
+    [Described("The HTTP status, or the name of the gRPC status.")] string Status
 );
 
 /// <summary>The slowest of the requests that were added. Not thread-safe.</summary>

@@ -108,7 +108,7 @@ internal static class StorageSeries
     // The disk.
     public static readonly SeriesDefinition DiskSize = _all.Gauge(
         "raftcluster_disk_size_bytes",
-        "The size of the disk that the data folder is on."
+        "The size of the disk that the data directory is on."
     );
     public static readonly SeriesDefinition DiskFree = _all.Gauge(
         "raftcluster_disk_free_bytes",
@@ -129,7 +129,7 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition DiskUsage = _all.Gauge(
         "raftcluster_disk_usage_bytes",
-        "Disk space used by the data folder, by kind.",
+        "Disk space used by the data directory, by kind.",
         maxLabelSets: 8,
         "kind"
     );
@@ -137,17 +137,17 @@ internal static class StorageSeries
     // The disk's progress.
     public static readonly SeriesDefinition DiskStalled = _all.Gauge(
         "raftcluster_disk_stalled",
-        "1 while a write to the node's disk does not end."
+        "1 while a write to the node's disk is stalled."
     );
     public static readonly SeriesDefinition DiskSlow = _all.Gauge(
         "raftcluster_disk_slow",
-        "1 while the node's syncs stay much slower than a majority's."
+        "1 while the node's fsyncs stay much slower than a majority's."
     );
 
     // Scrubbing.
     public static readonly SeriesDefinition ScrubTime = _all.Gauge(
         "raftcluster_scrub_last_success_timestamp_seconds",
-        "Time when scrubbing last found all files sound, in seconds since the Unix epoch; 0 before the first pass."
+        "Time when scrubbing last found all files intact, in seconds since the Unix epoch; 0 before the first pass."
     );
     public static readonly SeriesDefinition ScrubDamage = _all.Gauge(
         "raftcluster_scrub_damaged",

@@ -341,20 +341,21 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     [LoggerMessage(
         1403,
         LogLevel.Information,
-        "rewrote what was removed, since the disk is low: {Before} bytes were left, {After} are now"
+        "compacted the store's files to reclaim space, because the disk is low: {Before} bytes were free, {After} "
+            + "are now"
     )]
     private static partial void LogGivenBack(ILogger logger, long before, long after);
 
     [LoggerMessage(
         1404,
         LogLevel.Warning,
-        "not all that was removed could be rewritten yet, with {Free} bytes left: it is tried again"
+        "could not yet reclaim all the space of deleted data, with {Free} bytes free: the node will retry"
     )]
     private static partial void LogTooLittle(ILogger logger, long free);
 
     [LoggerMessage(1401, LogLevel.Information, "history is kept from revision {Floor} on")]
     private static partial void LogBound(ILogger logger, long floor);
 
-    [LoggerMessage(1402, LogLevel.Debug, "removed what is older than revision {Floor}")]
+    [LoggerMessage(1402, LogLevel.Debug, "removed the history that is older than revision {Floor}")]
     private static partial void LogSwept(ILogger logger, long floor);
 }

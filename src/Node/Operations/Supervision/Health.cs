@@ -97,7 +97,7 @@ internal sealed class Health(
         var notApplied = WhyBehind(behind, snapshot?.Index > applied ? snapshot : null);
         return
         [
-            new("running", IsStopping ? "the node stops" : null),
+            new("running", IsStopping ? "the node is shutting down" : null),
             new("leader", noLeader),
             new("rebuilt", WhyNotRebuilt(status)),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
@@ -126,7 +126,8 @@ internal sealed class Health(
         status switch
         {
             { Leader: { } leader } => status.LeaderUnreachable ?? WhyNotForward(leader.Id),
-            _ when consensus.Withdrawn.IsCancellationRequested => "this node follows none while its disk is stalled",
+            _ when consensus.Withdrawn.IsCancellationRequested =>
+                "this node follows no leader while its disk is stalled",
             _ => "no leader is known",
         };
 
@@ -155,10 +156,11 @@ internal sealed class Health(
             return null;
         }
 
-        var replica = $"this node's replica of {tables} of the tables without a leader";
+        var replica = $"this node's replica of {tables} of the leaderless tables";
         return IsDiskLow()
-            ? $"the others can't fill {replica}, because its disk is low: give the disk more space"
-            : $"the others have yet to fill {replica}: see 'raftctl table copies TABLE'";
+            ? $"the other nodes can't copy the missing rows to {replica}, because its disk is nearly full: give the "
+                + "disk more space"
+            : $"the other nodes have yet to copy the missing rows to {replica}: see 'raftctl table copies TABLE'";
     }
 
     /// <summary>

@@ -5,8 +5,9 @@ namespace RaftCluster.Node.Platform.Configuration;
 
 internal sealed record Setting(
     string Name,
-    [Described("The value in effect, in one spelling.")] string Value,
-    [Described("Whether a difference changes what the cluster does. Otherwise it is harmless.")] bool MustMatch
+    [Described("The value in effect, in canonical form.")] string Value,
+    [Described("Whether a difference between nodes changes what the cluster does. Otherwise it is harmless.")]
+        bool MustMatch
 );
 
 /// <summary>

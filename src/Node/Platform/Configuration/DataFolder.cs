@@ -55,7 +55,8 @@ public sealed class DataFolder : IDisposable
     public bool IsOpenToOthers { get; private init; }
 
     /// <summary>The node and cluster that it belongs to.</summary>
-    public NodeIdentity Identity => _identity ?? throw new InvalidOperationException("the folder is nobody's yet");
+    public NodeIdentity Identity =>
+        _identity ?? throw new InvalidOperationException("the data directory has no identity yet");
 
     /// <summary>Opens and locks a folder, and creates it if it does not exist.</summary>
     /// <param name="folder">The folder, locked; null when it is rejected.</param>
@@ -244,7 +245,7 @@ public sealed class DataFolder : IDisposable
         }
 
         identity = NodeIdentity.Read(File.ReadAllBytes(file));
-        return identity?.IsMalformed() != false ? Fault(path, $"has a damaged {IdentityName}. {Remedy}") : null;
+        return identity?.IsMalformed() != false ? Fault(path, $"has a corrupt {IdentityName}. {Remedy}") : null;
     }
 
     /// <returns>Null when another process holds it.</returns>
@@ -295,5 +296,5 @@ public sealed class DataFolder : IDisposable
         Fault(path, $"can't be used: {OneLine.Of(cause).TrimEnd('.')}. Fix that, and start the node again");
 
     private static StartFault Fault(string path, string what) =>
-        new(ExitCode.DataFolder, $"data folder {PinnedDirectory.Describe(path)} {what}");
+        new(ExitCode.DataFolder, $"data directory {PinnedDirectory.Describe(path)} {what}");
 }

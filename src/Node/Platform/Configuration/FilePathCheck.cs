@@ -8,5 +8,5 @@ internal static class FilePathCheck
     /// </summary>
     /// <returns>Null if the path is not a folder.</returns>
     public static string? Validate(string path) =>
-        Directory.Exists(path) ? $"{path} is a folder, and a file is expected" : null;
+        Directory.Exists(path) ? $"{path} is a directory, and a file is expected" : null;
 }

@@ -35,7 +35,7 @@ public sealed class HostAllowList
     public static HostAllowList ForWebhooks { get; } = new("--webhook-allow", "webhooks", rules: []);
 
     /// <summary>The default of <c>--issuer-allow</c>, which allows nothing.</summary>
-    public static HostAllowList ForIssuers { get; } = new("--issuer-allow", "fetches of keys", rules: []);
+    public static HostAllowList ForIssuers { get; } = new("--issuer-allow", "fetches of issuers' keys", rules: []);
 
     public bool IsEmpty => _rules.Length == 0;
 
@@ -50,7 +50,7 @@ public sealed class HostAllowList
             if (ReadRule(entry) is not { } rule)
             {
                 reportError(
-                    $"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
+                    $"'{entry}' is not a host or network: write it without a path, such as hooks.example.com, "
                         + "*.example.com, 10.1.0.0/16 or http://10.1.2.3:8080"
                 );
                 continue;

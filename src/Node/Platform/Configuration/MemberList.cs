@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Platform.Configuration;
 internal static class MemberList
 {
     private const string Syntax =
-        "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it";
+        "a member must be written as ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer "
+        + "address after it";
 
     /// <summary>Parses the list, and skips each member that is invalid or collides with an earlier one.</summary>
     /// <returns>The valid members, ordered by id.</returns>
@@ -24,8 +25,8 @@ internal static class MemberList
             if (members.Find(other => Collides(other, member)) is { } other)
             {
                 reportError(
-                    $"has '{Addresses.Format(member)}' beside '{Addresses.Format(other)}': "
-                        + $"ids and addresses must differ"
+                    $"has both '{Addresses.Format(member)}' and '{Addresses.Format(other)}': ids and addresses must "
+                        + "differ"
                 );
                 continue;
             }

@@ -79,12 +79,12 @@ public sealed record NodeIdentity
     public string? ConflictWith(NodeIdentity stored, SpecifiedOptions specified) =>
         stored switch
         {
-            { Format: not CurrentFormat } => $"is of format {stored.Format}; this version reads {CurrentFormat}",
+            { Format: not CurrentFormat } => $"has format {stored.Format}; this version reads {CurrentFormat}",
             _ when specified.Cluster && stored.Cluster != Cluster =>
                 $"belongs to cluster '{stored.Cluster}', not to '{Cluster}'",
             _ when stored.Node != Node => $"belongs to node '{stored.Node}', not to '{Node}'",
-            { Replica: true } when !Replica => "belongs to a read replica: add --replica, or name an empty folder",
-            { Replica: false } when Replica => "belongs to no read replica: give --replica an empty folder",
+            { Replica: true } when !Replica => "belongs to a read replica: add --replica, or name an empty directory",
+            { Replica: false } when Replica => "does not belong to a read replica: give --replica an empty directory",
             _ when specified.ClusterId && stored.ClusterId != ClusterId =>
                 $"belongs to cluster {stored.ClusterId}, not to {ClusterId}",
             _ => null,

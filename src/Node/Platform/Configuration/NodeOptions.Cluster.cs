@@ -69,8 +69,8 @@ public sealed partial record NodeOptions
         "first-start",
         "WHO",
         "majority all never",
-        "majority, or all: how many of --members must run with empty directories for a cluster to start; "
-            + "never, if the cluster exists"
+        "how many of --members must be running with empty directories to bootstrap a cluster: majority or all; "
+            + "never forbids bootstrapping"
     )]
     public FirstStart FirstStart { get; init; }
 
@@ -92,7 +92,12 @@ public sealed partial record NodeOptions
     [SwitchOption("replica", "be a read replica, which joins at its start and leaves when it stops; needs only --join")]
     public bool Replica { get; init; }
 
-    [TimeOption("forget-replicas", "1s", "365d", "how long a read replica may be silent before the leader removes it")]
+    [TimeOption(
+        "forget-replicas",
+        "1s",
+        "365d",
+        "how long a read replica may be unresponsive before the leader removes it"
+    )]
     public TimeSpan ForgetReplicas { get; init; } = TimeSpan.FromMinutes(10);
 
     [NameOption("cluster", "the cluster's name: 1 to 64 characters")]
@@ -136,11 +141,15 @@ public sealed partial record NodeOptions
 
     [SwitchOption(
         "strict-homes",
-        "after all nodes have restarted, write the rows whose home this site is only once it has heard the other sites"
+        "after all nodes have restarted, don't write the rows whose home is this site until it has heard from the "
+            + "other sites"
     )]
     public bool StrictHomes { get; init; }
 
-    [SwitchOption("trust-first-site", "let a session skip a lost site that its table's first site does not list")]
+    [SwitchOption(
+        "trust-first-site",
+        "let a session skip a lost site that the first of the table's sites does not list"
+    )]
     public bool TrustFirstSite { get; init; }
 
     [SwitchOption(
@@ -189,7 +198,8 @@ public sealed partial record NodeOptions
 
     [FileOption(
         "join-token-file",
-        "for a read replica, instead of --admin-token-file: require tokens, and join with this one of the role replica"
+        "for a read replica, instead of --admin-token-file: require tokens, and join with the token in this file, "
+            + "which has the role replica"
     )]
     public string? JoinTokenFile { get; init; }
 
@@ -200,7 +210,7 @@ public sealed partial record NodeOptions
         "election-timeout",
         "50ms",
         "1m",
-        "how long the leader may be silent before another node starts an election: docs/operate/failover.md"
+        "how long the leader may be unresponsive before another node starts an election: docs/operate/failover.md"
     )]
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(600);
 
@@ -227,7 +237,7 @@ public sealed partial record NodeOptions
         "state-version",
         ConsensusOptions.FirstVersion,
         EntryCodec.Format,
-        "the newest log format that this node offers; a lower one holds a new or upgraded cluster back"
+        "the newest log format that this node offers; a lower one keeps a new or upgraded cluster on that older format"
     )]
     public int StateVersion { get; init; } = EntryCodec.Format;
 }

@@ -30,19 +30,22 @@ public sealed partial record NodeOptions
     )]
     public int MaxWriteWork { get; init; }
 
-    [SwitchOption("protect-columns", "treat every table as ensured, so that an older definition drops no column")]
+    [SwitchOption(
+        "protect-columns",
+        "reject a table definition that drops or narrows a column without If-Match, as for ensured tables"
+    )]
     public bool ProtectColumns { get; init; }
 
     [SwitchOption("unique-ids", "never repeat a fence, lease id or generated key after a start from a disk snapshot")]
     public bool UniqueIds { get; init; }
 
-    [TimeOption("max-clock-skew", "100ms", "24h", "how far clocks may differ")]
+    [TimeOption("max-clock-skew", "100ms", "24h", "how far the clocks of machines may differ")]
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
     [SwitchOption(
         "accept-history-time",
-        "start although the history is ahead of this machine's clock, because a leader's clock was once wrong; "
-            + "without it the node waits"
+        "start although the data's timestamps are ahead of this machine's clock, because a leader's clock was once "
+            + "wrong; without it the node waits"
     )]
     public bool AcceptHistoryTime { get; init; }
 
@@ -72,13 +75,19 @@ public sealed partial record NodeOptions
     )]
     public long? DiskReserve { get; init; }
 
-    [SwitchOption("rebuild", "set this node's rows and log aside, and rebuild them from the other nodes")]
+    [SwitchOption("rebuild", "quarantine this node's rows and log, and rebuild them from the other nodes")]
     public bool Rebuild { get; init; }
 
-    [TimeOption("scrub-interval", "1s", "30d", "the longest pause between checks of all files", Unlimited = "off")]
+    [TimeOption(
+        "scrub-interval",
+        "1s",
+        "30d",
+        "the longest pause between checksum verifications of all files",
+        Unlimited = "off"
+    )]
     public TimeSpan? ScrubInterval { get; init; } = TimeSpan.FromHours(6);
 
-    [SwitchOption("restart-after-damage", "start again instead of exiting, after damage that the next start heals")]
+    [SwitchOption("restart-after-damage", "restart instead of exiting after corruption that a restart can repair")]
     public bool RestartAfterDamage { get; init; }
 
     [TimeOption(

@@ -32,7 +32,7 @@ public sealed partial record NodeOptions
         "compare-every",
         "1s",
         "24h",
-        "how often the replicas of tables without a leader are compared, and tombstones are dropped"
+        "how often the replicas of leaderless tables are compared, and tombstones are dropped"
     )]
     public TimeSpan CompareEvery { get; init; } = TimeSpan.FromHours(1);
 
@@ -41,12 +41,12 @@ public sealed partial record NodeOptions
 
     [NameOption(
         "zone",
-        "this node's initial zone: a placed table spreads a row's replicas over zones",
+        "this node's initial zone: a sharded table spreads a row's replicas over zones",
         Default = "one of its own"
     )]
     public string? Zone { get; init; }
 
-    [NumberOption("weight", 0, 10_000, "this node's initial share of the partitions of placed tables; 0 for none")]
+    [NumberOption("weight", 0, 10_000, "this node's initial share of the partitions of sharded tables; 0 for none")]
     public int Weight { get; init; } = 100;
 
     [SizeOption("move-rate", "64KiB", "1GiB", "the maximum bytes per second to transfer when partitions move")]
@@ -65,15 +65,15 @@ public sealed partial record NodeOptions
         "http-hosts",
         "NAMES",
         "further host names, such as a proxy's, under which browsers may reach a node that requires no token: a "
-            + "list with commas, or * for all"
+            + "comma-separated list, or * for all"
     )]
     public ImmutableArray<string> HttpHosts { get; init; } = [];
 
     [CustomOption(
         "allow-origin",
         "ORIGINS",
-        "origins whose web pages may use the API and open documents, such as https://app.example: a list with "
-            + "commas"
+        "origins whose web pages may use the API and open documents, such as https://app.example: a comma-separated "
+            + "list"
     )]
     public ImmutableArray<string> AllowedOrigins { get; init; } = [];
 
@@ -83,7 +83,7 @@ public sealed partial record NodeOptions
     [CustomOption(
         "webhook-allow",
         "HOSTS",
-        "where subscriptions may push: a list of names, addresses and networks, such as "
+        "where subscriptions may send webhooks: a list of names, addresses and networks, such as "
             + "hooks.example.com,*.example.org,10.1.0.0/16",
         Default = "nowhere"
     )]
@@ -101,7 +101,12 @@ public sealed partial record NodeOptions
     [NumberOption("feed-readers", 0, 1_000_000, "the maximum number of concurrent readers of the change feed")]
     public int FeedReaders { get; init; } = 10_000;
 
-    [SizeOption("feed-buffer", "64KiB", "4GiB", "how much memory caches the newest events for them")]
+    [SizeOption(
+        "feed-buffer",
+        "64KiB",
+        "4GiB",
+        "how much memory caches the newest events for readers of the change feed"
+    )]
     public long FeedBuffer { get; init; } = 16 << 20;
 
     [TimeOption("feed-progress", "100ms", "10s", "how often a reader is sent the feed's progress")]
@@ -118,12 +123,17 @@ public sealed partial record NodeOptions
     [CustomOption(
         "backup-folder",
         "FOLDER",
-        "make backups into this folder, whether this node leads or not; best on one follower",
+        "write scheduled backups to this directory, whether this node leads or not; best on one follower",
         Default = "none"
     )]
     public string? BackupFolder { get; init; }
 
-    [CustomOption("backup-url", "URL", "make backups into s3://BUCKET/PREFIX instead of a folder", Default = "none")]
+    [CustomOption(
+        "backup-url",
+        "URL",
+        "write scheduled backups to s3://BUCKET/PREFIX instead of a directory",
+        Default = "none"
+    )]
     public S3Url? BackupUrl { get; init; }
 
     [CustomOption("s3-endpoint", "URL", "the bucket's server", Default = "Amazon's", Requires = Bucket)]
@@ -134,8 +144,20 @@ public sealed partial record NodeOptions
         "the bucket's credentials in AWS's format, or the word ambient for the role of the pod or machine",
         Requires = Bucket
     )]
-    [CustomOption("s3-addressing", "STYLE", "name the bucket in the path or host", Default = "path", Requires = Bucket)]
-    [CustomOption("s3-encryption", "METHOD", "ask for AES256 or aws:kms[:KEY]", Default = "none", Requires = Bucket)]
+    [CustomOption(
+        "s3-addressing",
+        "STYLE",
+        "path or host: where the bucket's name goes in the URL",
+        Default = "path",
+        Requires = Bucket
+    )]
+    [CustomOption(
+        "s3-encryption",
+        "METHOD",
+        "request server-side encryption: AES256 or aws:kms[:KEY]",
+        Default = "none",
+        Requires = Bucket
+    )]
     public S3Options? S3 { get; init; }
 
     /// <summary>The maximum is 49 days, because a timer accepts little more than that.</summary>
@@ -146,15 +168,25 @@ public sealed partial record NodeOptions
         "backup-keep",
         1,
         10_000,
-        "how many full backups are retained, with their increments",
+        "how many full backups are retained, with their incremental backups",
         Requires = BackupTargets
     )]
     public int BackupKeep { get; init; } = 7;
 
-    [NumberOption("backup-increments", 0, 10_000, "how many increments follow each full one", Requires = BackupTargets)]
+    [NumberOption(
+        "backup-increments",
+        0,
+        10_000,
+        "how many incremental backups follow each full one",
+        Requires = BackupTargets
+    )]
     public int BackupIncrements { get; init; }
 
-    [SwitchOption("backup-partial", "while a table lacks replicas, save the other tables", Requires = BackupTargets)]
+    [SwitchOption(
+        "backup-partial",
+        "while a leaderless table has too few reachable replicas, still back up the other tables",
+        Requires = BackupTargets
+    )]
     public bool BackupPartial { get; init; }
 
     [TimeOption(

@@ -29,7 +29,7 @@ public sealed partial record NodeOptions
     [FileOption(
         "audit-log",
         "the file that records administrators' actions",
-        Default = "audit.jsonl in the data folder"
+        Default = "audit.jsonl in the data directory"
     )]
     public string? AuditLog { get; init; }
 

@@ -62,7 +62,8 @@ internal static class OptionList
             .AppendLine($"  {"--version", -28} the version")
             .AppendLine()
             .AppendLine(
-                "Each is also a variable (--log-level is RAFT_LOG_LEVEL) and a name in the file (\"log-level\")."
+                "Each option is also an environment variable (--log-level is RAFT_LOG_LEVEL) and a field in the "
+                    + "file (\"log-level\")."
             )
             .Append("The command line overrides the environment, which overrides the file.")
             .ToString();

@@ -25,7 +25,7 @@ public sealed partial class OptionReader
 
         if (IsSpecified("backup-folder"))
         {
-            AddError("backup-url", "takes the place of --backup-folder: specify only one of them");
+            AddError("backup-url", "can't be combined with --backup-folder: specify only one of them");
         }
 
         return options with

@@ -43,7 +43,7 @@ public sealed partial class OptionReader
         string[] ofOtherMembers = ["members", "promote", "priority", "weight"];
         foreach (var name in ofOtherMembers.Where(IsSpecified))
         {
-            AddError(name, "does not go with --replica, which never votes and stores no partitions");
+            AddError(name, "can't be combined with --replica, which never votes and stores no partitions");
         }
     }
 

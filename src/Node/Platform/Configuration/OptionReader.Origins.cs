@@ -21,7 +21,7 @@ public sealed partial class OptionReader
         {
             if (text.Contains('*', StringComparison.Ordinal))
             {
-                AddError(name, $"'{text}' has a wildcard: name each origin, as https://app.example");
+                AddError(name, $"'{text}' has a wildcard: name each origin, such as https://app.example");
             }
             else if (
                 Uri.TryCreate(text, UriKind.Absolute, out var url)
@@ -37,7 +37,8 @@ public sealed partial class OptionReader
             {
                 AddError(
                     name,
-                    $"'{text}' is not an origin: write scheme, host and port without a path, as https://app.example"
+                    $"'{text}' is not an origin: write scheme, host and port without a path, such as "
+                        + "https://app.example"
                 );
             }
         }

@@ -22,8 +22,8 @@ public sealed partial class OptionReader
             if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path, content).Any())
             {
                 _warnings.Add(
-                    $"{SourceOf(name)} '{PathText.Escape(path)}' {problem}. "
-                        + $"The folder exists and has data, so it is used"
+                    $"{SourceOf(name)} '{PathText.Escape(path)}' {problem}. The directory exists and has data, so it "
+                        + "is used"
                 );
             }
             else

@@ -76,7 +76,7 @@ public sealed partial class OptionReader
 
         if (url.Query.Length > 0 || url.Fragment.Length > 0)
         {
-            AddError("otlp-endpoint", $"'{specified.Text}' has more than an address and a path");
+            AddError("otlp-endpoint", $"'{specified.Text}' must have only an address and a path");
         }
 
         return url;

@@ -171,7 +171,7 @@ public sealed partial class OptionReader
         {
             AddError(
                 "heartbeat-interval",
-                $"{Duration.Format(options.HeartbeatInterval)} is too long: three must fit into the "
+                $"{Duration.Format(options.HeartbeatInterval)} is too long: three heartbeats must fit into the "
                     + $"election timeout of {Duration.Format(options.ElectionTimeout)}"
             );
         }

@@ -41,7 +41,7 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
             }
             else if (endpoint is { Scheme: "http", IsLoopback: false } && !isInsecure)
             {
-                addError("s3-endpoint", $"{text} would carry all rows in clear: use https, or add --insecure");
+                addError("s3-endpoint", $"{text} would send all rows unencrypted: use https, or add --insecure");
             }
         }
 

@@ -55,7 +55,9 @@ internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
         {
             if (!handshake.IsFinished && pool.HasWaiters && time.GetElapsedTime(startedAt) >= _maximumWhileCrowded)
             {
-                connection.Abort(new ConnectionAbortedException("its handshake is slow, and others wait for theirs"));
+                connection.Abort(
+                    new ConnectionAbortedException("its TLS handshake is too slow, and other connections are waiting")
+                );
             }
         }
     }

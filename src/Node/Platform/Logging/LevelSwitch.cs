@@ -64,6 +64,6 @@ internal sealed partial class LevelSwitch(LogLevel configured)
         return null;
     }
 
-    [LoggerMessage(14, LogLevel.Warning, "logs from level {Level} on, until SIGUSR1 comes again")]
+    [LoggerMessage(14, LogLevel.Warning, "the log level is now {Level}, until the next SIGUSR1")]
     private static partial void LogSwitched(ILogger log, LogLevel level);
 }

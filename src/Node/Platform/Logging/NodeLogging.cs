@@ -57,7 +57,8 @@ internal static class NodeLogging
                     eventId: 0,
                     lines,
                     exception: null,
-                    static (count, _) => $"{count} lines are missing here, because standard error did not take them"
+                    static (count, _) =>
+                        $"{count} lines are missing here, because standard error was blocked or not writable"
                 )
             );
 

@@ -93,7 +93,7 @@ internal sealed partial class AdminTokens
     [LoggerMessage(
         1807,
         LogLevel.Warning,
-        "the administrators' tokens are withdrawn, and other nodes reject this one: {Reason}"
+        "the administrators' tokens are withdrawn, and other nodes reject this node: {Reason}"
     )]
     private static partial void LogWithdrawn(ILogger log, string reason);
 
@@ -136,7 +136,7 @@ internal sealed partial class AdminTokens
                     [.. tokens.Distinct().Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))]
                 )
                 : throw new InvalidDataException(
-                    $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
+                    $"{file} holds no token: one per line is expected, such as the output of 'openssl rand -hex 32'"
                         + DescribeLikelyToken(text)
                 );
         }

@@ -46,9 +46,8 @@ internal static class CertificateProblems
             found.Add(
                 (
                     Reason.Time,
-                    $"the certificate of {certificate.Subject}, or its CA's, does not hold now: "
-                        + $"it is from {certificate.NotBefore.ToUniversalTime():u} to "
-                        + $"{set.Chain.NotAfter:u}"
+                    $"the certificate of {certificate.Subject}, or its CA's, is expired or not yet valid: it is "
+                        + $"valid from {certificate.NotBefore.ToUniversalTime():u} to {set.Chain.NotAfter:u}"
                 )
             );
         }
@@ -59,8 +58,8 @@ internal static class CertificateProblems
             found.Add(
                 (
                     Reason.Authority,
-                    $"the certificate of {certificate.Subject} is of none of the CAs in --tls-ca, "
-                        + $"so other nodes reject it: {certificate.Issuer} signed it"
+                    $"the certificate of {certificate.Subject} is not signed by any of the CAs in --tls-ca, so other "
+                        + $"nodes reject it: {certificate.Issuer} signed it"
                 )
             );
         }

@@ -37,7 +37,7 @@ internal sealed record CertificateSet(
         if (files.Name is { } name && !certificate.MatchesHostname(name, allowCommonName: false))
         {
             throw new InvalidDataException(
-                $"{files.Certificate} does not name {name}, as --tls-name says that every node's certificate does"
+                $"{files.Certificate} does not name {name}, which --tls-name requires of every node's certificate"
             );
         }
 
@@ -69,12 +69,12 @@ internal sealed record CertificateSet(
     {
         if (presented is not X509Certificate2 certificate)
         {
-            return "it shows no certificate";
+            return "it presented no certificate";
         }
 
         if (StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status)
         {
-            return $"its certificate, {certificate.Subject}, is not to be trusted: "
+            return $"its certificate, {certificate.Subject}, is not trusted: "
                 + string.Join("; ", status.Select(one => one.StatusInformation.Trim()));
         }
 
@@ -83,7 +83,7 @@ internal sealed record CertificateSet(
             return null;
         }
 
-        return $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
+        return $"its certificate, {certificate.Subject}, is not a node certificate: it does not name {Name}";
     }
 
     /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
@@ -138,9 +138,9 @@ internal sealed record CertificateSet(
         read switch
         {
             { Certificates.Count: > 0 } => read.Certificates,
-            { Unreadable: [var first, ..] } => throw new InvalidDataException($"{file} is damaged: {first}"),
+            { Unreadable: [var first, ..] } => throw new InvalidDataException($"{file} is corrupt: {first}"),
             _ => throw new InvalidDataException(
-                $"{file} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on"
+                $"{file} holds no certificate: PEM is expected, starting with -----BEGIN CERTIFICATE-----"
             ),
         };
 }

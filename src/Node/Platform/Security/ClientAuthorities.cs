@@ -72,7 +72,7 @@ internal sealed class ClientAuthorities
         {
             identity = new ClientIdentity(
                 Name: null,
-                $"the certificate of {presented.Subject} is not to be trusted: "
+                $"the certificate of {presented.Subject} is not trusted: "
                     + $"{string.Join("; ", chainErrors.Select(one => one.StatusInformation.Trim()))}"
             );
         }

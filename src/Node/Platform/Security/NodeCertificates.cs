@@ -137,7 +137,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     ServerCertificateContext = _files.Current.Context,
                     ClientCertificateRequired = true,
                     RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                        LogRejection("a node that calls", _files.Current.Validate(presented, chain)) is null,
+                        LogRejection("a connecting node", _files.Current.Validate(presented, chain)) is null,
                     // A resumed session has no certificate chain to check against other CAs.
                     AllowTlsResume = false,
                 },
@@ -233,11 +233,11 @@ internal sealed partial class NodeCertificates : IPeerProtection
         certificate switch
         {
             // A plaintext connection has no certificate.
-            null => IsOptional ? null : $"{caller} shows no certificate",
+            null => IsOptional ? null : $"{caller} presented no certificate",
             _ when BelongsTo(certificate, caller, known) => null,
-            _ =>
-                $"the certificate that {caller} shows names {string.Join(", ", NamesOf(certificate))}, and not {caller}"
-                    + (known is null ? "" : $" or {known.Url.Host}"),
+            _ => $"the certificate that {caller} presented names {string.Join(", ", NamesOf(certificate))}, and not "
+                + $"{caller}"
+                + (known is null ? "" : $" or {known.Url.Host}"),
         };
 
     private void TrackNodeConnection(ConnectionContext connection, X509Certificate2 presented, X509Chain? sent)
@@ -275,7 +275,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     /// </summary>
     private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? presented, X509Chain? chain)
     {
-        var error = presented is null ? "it shows no certificate" : clients.Identify(presented, chain).Error;
+        var error = presented is null ? "it presented no certificate" : clients.Identify(presented, chain).Error;
         if (error is null || !clients.IsRequired || IsNodeCertificate(presented, chain))
         {
             return true;

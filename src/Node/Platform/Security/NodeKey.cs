@@ -47,21 +47,21 @@ internal static class NodeKey
 
         if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
         {
-            return $"holds a key that is encrypted, and the node can't prompt for its password: "
-                + $"'openssl pkey -in {files.Key} -out NEW-FILE' writes it without";
+            return "holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in "
+                + $"{files.Key} -out NEW-FILE' writes an unencrypted copy";
         }
 
         if (key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal))
         {
-            return "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on";
+            return "holds a key for SSH: one in PEM is expected, starting with -----BEGIN PRIVATE KEY-----";
         }
 
         if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
         {
-            return "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"
+            return "holds no private key: PEM is expected, starting with -----BEGIN PRIVATE KEY-----"
                 + (
                     key.Contains("CERTIFICATE-----", StringComparison.Ordinal)
-                        ? "; it has a certificate, which --tls-cert takes"
+                        ? "; it has a certificate, which belongs in --tls-cert"
                         : ""
                 );
         }
@@ -72,7 +72,7 @@ internal static class NodeKey
                 + $"{string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}";
         }
 
-        return "holds a private key that is damaged";
+        return "holds a private key that is corrupt";
     }
 
     private static bool IsKey(string pem)

@@ -41,7 +41,7 @@ internal sealed partial class PlaintextCallers(TimeProvider time, ILogger log)
     [LoggerMessage(
         1804,
         LogLevel.Information,
-        "{Address} speaks in clear with port {Port}, which --tls-optional allows"
+        "{Address} connected without TLS to port {Port}, which --tls-optional allows"
     )]
     private static partial void LogClear(ILogger logger, IPAddress address, int? port);
 }

@@ -201,6 +201,10 @@ internal sealed partial class WatchedFiles<T>
     [LoggerMessage(1801, LogLevel.Information, "reloaded: {Files}")]
     private static partial void LogRead(ILogger log, string files);
 
-    [LoggerMessage(1802, LogLevel.Warning, "what was read before stays in use: {Reason}")]
+    [LoggerMessage(
+        1802,
+        LogLevel.Warning,
+        "could not reload the files, so their previous contents stay in use: {Reason}"
+    )]
     private static partial void LogKept(ILogger log, string reason);
 }

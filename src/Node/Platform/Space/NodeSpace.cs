@@ -217,8 +217,8 @@ public sealed partial class NodeSpace : IAsyncDisposable
     [LoggerMessage(
         1601,
         LogLevel.Warning,
-        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to "
-            + "work with: only writes that free space are accepted until there are {Enough}"
+        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} plus the working space of "
+            + "{Working}: only writes that free space are accepted until {Enough} bytes are free"
     )]
     private static partial void LogLow(
         ILogger logger,

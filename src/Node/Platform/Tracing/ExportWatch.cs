@@ -61,7 +61,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
         {
             if (Lost is var lost && lost > _reportedLost)
             {
-                LogLost(log, endpoint, lost, _reasons.Last ?? "the node stops");
+                LogLost(log, endpoint, lost, _reasons.Last ?? "the node is shutting down");
             }
         }
     }
@@ -79,7 +79,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
 
         // If the last batch arrived, the new losses are spans that the full queue has dropped.
         var reason = lastBatchArrived
-            ? "more of them are made than can be sent"
+            ? "spans are created faster than they can be sent"
             : _reasons.Last ?? "the collector rejected them";
         LogLost(log, endpoint, lost, reason);
     }

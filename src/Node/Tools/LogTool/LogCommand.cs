@@ -40,8 +40,8 @@ internal static class LogCommand
         if (location.LockHolder is { } user)
         {
             error.WriteLine(
-                $"raftcluster-node: {user} uses this folder: what it writes meanwhile may be missing, "
-                    + $"and its last batch look torn"
+                $"raftcluster-node: {user} is using this directory: what it writes meanwhile may be missing, and its "
+                    + "last batch may look torn"
             );
         }
 

@@ -19,7 +19,7 @@ internal sealed record LogLocation(string Folder, string? LockHolder)
             path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
             if (!Directory.Exists(path))
             {
-                error = File.Exists(path) ? $"{path} is a file: name the folder it is in" : $"{path} is not there";
+                error = File.Exists(path) ? $"{path} is a file: name the directory it is in" : $"{path} does not exist";
                 return null;
             }
 
@@ -42,7 +42,7 @@ internal sealed record LogLocation(string Folder, string? LockHolder)
                 .Order()
                 .FirstOrDefault(each => Directory.Exists(Path.Combine(each, LogFolder.Name)));
             error =
-                $"{path} is neither a node's data folder nor its log folder"
+                $"{path} is neither a node's data directory nor its log directory"
                 + (inner is null ? "" : $"; did you mean {inner}?");
         }
         catch (Exception unread)

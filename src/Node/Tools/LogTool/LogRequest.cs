@@ -21,11 +21,11 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
                raftcluster-node log verify FOLDER [--json]
 
           dump      every record in the order of writing, with what it holds and what it replaces
-          verify    totals, first and last entry, and everything that is damaged
+          verify    totals, first and last entry, and everything that is corrupt
 
-        FOLDER is a node's data folder, or the log folder in it.
-        Exit codes: 0 sound, 2 usage, 3 no such log, 5 the disk fails, 7 damaged. A torn tail is what a crash leaves,
-        and no damage.
+        FOLDER is a node's data directory, or the log directory in it.
+        Exit codes: 0 intact, 2 usage, 3 no such log, 5 disk error, 7 corrupt. A torn tail is normal after a crash,
+        and does not count as corruption.
         """;
 
     /// <summary>Whether only a range of entries was requested.</summary>
@@ -84,7 +84,7 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
                 case var other:
                     error = verb is null
                         ? $"'{other}' is neither dump nor verify"
-                        : $"'{other}' means nothing to log {Word(verb.Value)}";
+                        : $"'{other}' is not a valid argument of log {Word(verb.Value)}";
                     return null;
             }
         }
@@ -97,7 +97,7 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
 
         if (folder is null)
         {
-            error = $"log {Word(verb.Value)} needs a folder";
+            error = $"log {Word(verb.Value)} needs a directory";
             return null;
         }
 

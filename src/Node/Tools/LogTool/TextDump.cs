@@ -17,7 +17,7 @@ internal sealed class TextDump(TextWriter writer) : IDump
         {
             LogFinding.Void gone => $"void: the log is reset in {gone.Since}, and the next start removes this segment",
             LogFinding.SegmentBegins { IsReset: true } begins =>
-                $"the log is reset behind a snapshot, after index {begins.BaseIndex} of term {begins.BaseTerm}",
+                $"the log is reset by a snapshot, after index {begins.BaseIndex} of term {begins.BaseTerm}",
             LogFinding.SegmentBegins begins =>
                 $"a segment begins, after index {begins.BaseIndex} of term {begins.BaseTerm}",
             LogFinding.Written written => FormatEntry(written.Entry, malformed) + FormatReplaced(step.Replaces),

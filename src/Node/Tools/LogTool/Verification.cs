@@ -72,7 +72,7 @@ internal sealed class Verification
         if (_totals.Void > 0)
         {
             writer.WriteLine(
-                $"void      {_totals.Void}, of before the log was reset behind a snapshot: the next start removes them"
+                $"void      {_totals.Void}, from before the log was reset by a snapshot: the next start removes them"
             );
         }
 
@@ -89,8 +89,8 @@ internal sealed class Verification
         );
         writer.WriteLine(
             _voteTerm is { } term
-                ? $"vote      term "
-                    + $"{term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start mends it" : "")}"
+                ? "vote      term "
+                    + $"{term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start repairs it" : "")}"
                 : "vote      none"
         );
         if (_torn is { } torn)
@@ -177,7 +177,7 @@ internal sealed class Verification
             // A node stores its term before any entry, so only an empty log may lack the file.
             if (_totals.Records > 0)
             {
-                AddDamage(LogFolder.Vote, offset: 0, "it is missing beside a log that has entries", index: null);
+                AddDamage(LogFolder.Vote, offset: 0, "it is missing although the log has entries", index: null);
             }
 
             return;

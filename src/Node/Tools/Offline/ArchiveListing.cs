@@ -31,7 +31,7 @@ internal static class ArchiveListing
             history.Ranges.ForEach(range => output.WriteLine($"  {range}"));
             if (history.Epoch > 1)
             {
-                output.WriteLine($"  it was restored or recovered from a history of epoch {history.Epoch - 1}");
+                output.WriteLine($"  it was restored or recovered from an incarnation of epoch {history.Epoch - 1}");
             }
         }
     }

@@ -28,24 +28,25 @@ internal static partial class BackupCommand
                raftcluster-node backup rows FILE
 
           list       prints the revisions and times that an archive can restore
-          verify     reads every byte against its checksums, puts the rows together in a scratch folder, reads each of
+          verify     verifies all checksums, restores the rows into a scratch directory, reads each of
                      them, and compares position and state hash with what the files say; --quick verifies only the checksums
                      --all first verifies the checksums of every file of an archive, also of those that a restore skips
-          restore    does that in a new data folder: the first node of a new cluster, with a new id and the next epoch
+          restore    verifies and restores into a new data directory, for the first node of a new cluster
+                     with a new id and the next epoch
 
-        rows prints the rows of tables without a leader, for 'raftctl backup load'. --rows-later leaves those of placed
+        rows prints the rows of leaderless tables, for 'raftctl backup load'. --rows-later leaves those of sharded
         tables out of a restore.
-        BACKUPS is an ARCHIVE, or the FILE of a full backup and then its increments in their order.
-        ARCHIVE is a folder of scheduled backups, or s3://BUCKET/PREFIX with --s3-credentials FILE [--s3-endpoint URL]
-        [--s3-region NAME] [--s3-addressing STYLE] [--insecure]. --history NAME chooses one of several histories in it.
-        TARGET is [--to-revision N] or [--to-time TIME], as 2027-01-31T17:59:00Z. The default is the newest revision.
+        BACKUPS is an ARCHIVE, or the FILE of a full backup and then its incremental backups in order.
+        ARCHIVE is a directory of scheduled backups, or s3://BUCKET/PREFIX with --s3-credentials FILE [--s3-endpoint URL]
+        [--s3-region NAME] [--s3-addressing STYLE] [--insecure]. --history NAME chooses one incarnation of the cluster.
+        TARGET is [--to-revision N] or [--to-time TIME], such as 2027-01-31T17:59:00Z. The default is the newest.
         --identity FILE has age's private keys for encrypted backups, and may be repeated.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
-        --skip-revisions continues above them too, so that no lost ETag matches, and keeps the history.
+        --skip-revisions continues above them too, so that ETags of lost writes can't match, and keeps the history.
         --keep-deadlines lets rows and leases expire at their original times, instead of restarting each ttl.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
-        Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
+        Exit codes: 0 success, 2 usage, 3 the directory can't be used, 5 disk error, 6 disk full, 7 corrupt.
         """;
 
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(5);
@@ -64,11 +65,11 @@ internal static partial class BackupCommand
 
         if (!isKnown)
         {
-            problem ??= "backup needs verify or restore, or list";
+            problem ??= "backup needs a subcommand: list, verify, restore or rows";
         }
         else if (arguments.Positional.Count == 0)
         {
-            problem ??= $"backup {verb} needs {(verb == "list" ? "a folder or a URL" : "the file of a backup")}";
+            problem ??= $"backup {verb} needs {(verb == "list" ? "a directory or a URL" : "the file of a backup")}";
         }
 
         // Only the first usage error is reported. For any verb but restore, the variable restore stays null.
@@ -124,7 +125,7 @@ internal static partial class BackupCommand
         catch (FileNotFoundException missing)
         {
             code = ExitCode.DataFolder;
-            message = $"{missing.FileName} is not there";
+            message = $"{missing.FileName} does not exist";
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
@@ -304,12 +305,12 @@ internal static partial class BackupCommand
 
         if (target is { Revision: not null, Time: not null })
         {
-            return "--to-revision does not go with --to-time";
+            return "--to-revision can't be combined with --to-time";
         }
 
         var targetOption = target.Time is null ? "--to-revision" : "--to-time";
         return arguments.Has("--rows-later") && target != default
-            ? $"--rows-later does not go with {targetOption}: leave out the later files instead"
+            ? $"--rows-later can't be combined with {targetOption}: leave out the later files instead"
             : null;
     }
 
@@ -324,7 +325,7 @@ internal static partial class BackupCommand
         var peer = arguments["--peer"] ?? "127.0.0.1:7001";
         if (arguments["--data"] is not { Length: > 0 } data)
         {
-            return "--data is missing: the folder to make";
+            return "--data is missing: specify the data directory to create";
         }
 
         if (PathText.FindMistake(data) is { } mistake)
@@ -334,7 +335,7 @@ internal static partial class BackupCommand
 
         if (arguments["--node"] is not { } node || !NodeName.IsValid(node))
         {
-            return $"--node is missing or no name: {NodeName.Form}";
+            return $"--node is missing or not a valid name: {NodeName.Form}";
         }
 
         if (arguments["--cluster"] is { } cluster && !NodeName.IsValid(cluster))

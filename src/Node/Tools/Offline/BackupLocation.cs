@@ -123,7 +123,7 @@ internal sealed class BackupLocation : IDisposable
     {
         if (!IsArchive)
         {
-            throw UsageError($"{_arguments.Positional[0]} is neither a folder nor the URL of an archive");
+            throw UsageError($"{_arguments.Positional[0]} is neither a directory nor the URL of an archive");
         }
 
         var all = await ListAsync(HistoryFolder, start: null);
@@ -206,7 +206,10 @@ internal sealed class BackupLocation : IDisposable
         }
         catch (Exception unread) when (unread is BackupException or IOException or UnauthorizedAccessException)
         {
-            Warn($"with tables without a leader, a range begins later than listed: {unread.Message}");
+            Warn(
+                "could not read a full backup, so if it has leaderless tables, its restorable range begins later "
+                    + $"than listed: {unread.Message}"
+            );
             return full.CreatedAt;
         }
     }

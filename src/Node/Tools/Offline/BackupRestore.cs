@@ -68,7 +68,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             return (
                 new StartFault(
                     ExitCode.DataFolder,
-                    $"{data} is not empty: a restore overwrites nothing; name a new folder"
+                    $"{data} is not empty: a restore overwrites nothing; name a new directory"
                 ),
                 null
             );

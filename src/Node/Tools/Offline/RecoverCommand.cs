@@ -16,21 +16,21 @@ internal static class RecoverCommand
     private const string Accept = "--i-accept-data-loss";
 
     public const string Help = """
-        raftcluster-node recover: turns a surviving data folder into a one-member cluster, when a majority is lost for good
+        raftcluster-node recover: turns a surviving data directory into a one-member cluster after permanent quorum loss
 
         Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
                    [--skip-entry N[,N …]] [--raise-revision | --keep-revision] [--replace-site] [--json]
 
-        Without --i-accept-data-loss it shows what each surviving data folder holds, and changes nothing.
-        With it, the folder with the newest log becomes the only member of a new cluster, in the next epoch of the history.
+        Without --i-accept-data-loss it shows what each surviving data directory holds, and changes nothing.
+        With it, the directory with the newest log becomes the only member of a new cluster, in the next epoch.
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
-        Where that folder is damaged, entries and rows come from the others, and from what a rebuild has set aside.
-        --skip-entry leaves out a log entry that no node can apply, and keeps all others. The nodes' last line names it.
-        Its revisions stay, without changes. N:COUNT states how many it had, if the later entries don't show that.
+        Where that directory is corrupt, entries and rows come from the others, and from files that a rebuild quarantined.
+        --skip-entry leaves out a log entry that no node can apply, and keeps all others. A node logs it as it exits.
+        Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
-        Exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full.
+        Exit codes: 0 shown or done, 2 usage, 3 the directories can't be used, 5 disk error, 6 disk full.
         """;
 
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
@@ -52,15 +52,15 @@ internal static class RecoverCommand
             ?? [];
         if (arguments.Positional.Count > 0)
         {
-            problem ??= $"'{arguments.Positional[0]}' belongs to no option";
+            problem ??= $"'{arguments.Positional[0]}' is an unexpected argument";
         }
         else if (folders.Length == 0)
         {
-            problem ??= "--data is missing: the data folders that are left, with commas between them";
+            problem ??= "--data is missing: specify the surviving data directories, separated by commas";
         }
         else if (problem is null && folders.Select(Path.GetFullPath).Distinct().Count() < folders.Length)
         {
-            problem = "--data names a folder twice";
+            problem = "--data names a directory twice";
         }
 
         // Whether to raise the revision is null without either switch. Giving both is the error.
@@ -233,21 +233,22 @@ internal static class RecoverCommand
         }
 
         output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
-        output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
+        output.WriteLine("NEVER START A NODE ON THE OTHER OLD DIRECTORIES AGAIN: they belong to the old cluster.");
 
         if (folder.Identity is { Replica: true })
         {
-            output.WriteLine("This was a read replica, so it has no rows of tables without a leader.");
+            output.WriteLine("This was a read replica, so it has no rows of leaderless tables.");
         }
         // This subfolder exists if the node has a replica of tables without a leader.
         else if (Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName)))
         {
             output.WriteLine(
-                "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"
-                    + "Move each into the new folder of a node of the same name before it joins, and then run\n"
+                "IF TABLES ARE SHARDED, KEEP THE OLD 'leaderless' DIRECTORIES: those have rows that this node "
+                    + "lacks.\n"
+                    + "Move each into the new directory of a node of the same name before it joins, and then run\n"
                     + "'raftctl placement resume'."
             );
-            output.WriteLine("In tables without a leader, a row is back if only the lost disks had its delete.");
+            output.WriteLine("In leaderless tables, a deleted row reappears if only the lost disks had its delete.");
         }
 
         output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {folder.Path}");

@@ -134,7 +134,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
         if (Newest is null)
         {
-            return "none of these folders can be used: restore a backup instead";
+            return "none of these directories can be used: restore a backup instead";
         }
 
         var clusters = folders
@@ -147,20 +147,21 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             var advice = folders.FirstOrDefault(WasRecoveredFromOthers) is { } recovered
                 ? $". {recovered.Path} was already recovered from the others"
                 : "";
-            return $"these folders are of different clusters: {string.Join("; ", clusters)}{advice}";
+            return $"these directories belong to different clusters: {string.Join("; ", clusters)}{advice}";
         }
 
         if (Newest.Identity is { Replica: true } && folders.FirstOrDefault(HasLeaderlessRows) is { } voter)
         {
-            return $"{Newest.Path} has the newest log, but as a read replica it lacks the tables without a leader that "
-                + $"{voter.Path} has. Name no replica, and lose the newer entries. To get their rows, recover the "
-                + "replica's folder alone as another cluster, and export them";
+            return $"{Newest.Path} has the newest log, but as a read replica it lacks the leaderless tables that "
+                + $"{voter.Path} has. Leave the read replicas out of --data, which loses the newer entries. To "
+                + "get their rows, recover the replica's directory alone as another cluster, and export them";
         }
 
         return Diverged is []
             ? null
-            : "these folders have two histories, because a majority restarted with empty folders. Name only those "
-                + $"of the one that you want to keep: {string.Join("; ", folders.Select(DescribeHistory))}";
+            : "these directories have two histories (incarnations of the cluster), because a majority restarted "
+                + "with empty directories. Name only those of the one that you want to keep: "
+                + $"{string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
     private static bool HasLeaderlessRows(SurvivingFolder folder) =>
@@ -430,6 +431,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
     private static string DescribeHistory(SurvivingFolder folder) =>
         folder.HistorySpan is { HasWrites: true } span
-            ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(span.EarliestWriteTime):u}"
-            : $"{folder.Path} knows no write";
+            ? $"{folder.Path} has a write from {UnixTime.FromMicroseconds(span.EarliestWriteTime):u}"
+            : $"{folder.Path} has no recorded write";
 }

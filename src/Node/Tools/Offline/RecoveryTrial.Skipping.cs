@@ -22,7 +22,7 @@ internal sealed partial class RecoveryTrial
         var entry = log.Read(index - 1, index).Single();
         if (entry.Kind != LogEntryKind.Command)
         {
-            Rejection = $"entry {index} is no write, so leaving it out can't help";
+            Rejection = $"entry {index} is not a write, so leaving it out can't help";
             return false;
         }
 

@@ -84,7 +84,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             .ToList();
         if (stores.Count == 0 && log.Base.Index > 0)
         {
-            return $"entry {log.Base.Index} is in no log and in no readable rows of these folders";
+            return $"entry {log.Base.Index} is missing from all logs and all readable rows of these directories";
         }
 
         stores.RemoveAll(store => skips.Any(index => index <= store.Position.Index));
@@ -94,7 +94,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         }
         else if (stores.Count == 0 && log.Base.Index > 0)
         {
-            Rejection = $"entry {skips.Min()} can't be left out: the rows of every folder have it already";
+            Rejection = $"entry {skips.Min()} can't be left out: it is already applied to the rows in every directory";
         }
         else
         {
@@ -105,7 +105,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             }
             catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
             {
-                return $"its rows can't be completed from these folders: {damaged.Reason}";
+                return $"its rows can't be completed from these directories: {damaged.Reason}";
             }
         }
 

@@ -133,10 +133,10 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         );
         output.WriteLine(HowToAddNodes);
         output.WriteLine(
-            $"Run it as the folder's owner, {Environment.UserName}. Give every node its options for TLS, tokens and "
-                + "backups, but no --members."
+            $"Run it as the directory's owner, {Environment.UserName}. Give every node its options for TLS, tokens "
+                + "and backups, but no --members."
         );
-        output.WriteLine("A copy for a test must not archive to the same place: it would add a second history there.");
+        output.WriteLine("A test copy must not archive to the same place: it would add a second incarnation there.");
         if (restored.Subscriptions > 0)
         {
             output.WriteLine("Its subscriptions are paused: 'raftctl subscription list' shows them.");

@@ -35,6 +35,7 @@ internal sealed record RestoredSite(string Name, bool Connects)
     public string Describe() =>
         Connects
             ? $"it replaces the site {Name}, and connects to the other sites: never start the old cluster again"
-            : $"IT DOES NOT REPLICATE WITH THE OTHER SITES YET. If it replaces the site {Name}, stop the old cluster, "
-                + $"start this one, and run 'raftctl site name {Name}'. {SiteReplacement.Option} saves that step";
+            : $"IT DOES NOT REPLICATE WITH THE OTHER SITES YET. If it replaces the site {Name}, stop the old "
+                + $"cluster, start this one, and run 'raftctl site name {Name}'. {SiteReplacement.Option} makes "
+                + "that step unnecessary";
 }

@@ -44,17 +44,18 @@ internal static class RevisionRaise
 
     /// <summary>The warning for a restored cluster whose nodes add no offset to generated keys.</summary>
     public const string KeyReuseWarning =
-        $"below state version 7 generated keys may be given out a second time: if a table has \"key\":\"revision\", "
-        + $"do this with {Skip}";
+        "below state version 7 generated keys may be issued a second time: if a table has \"key\":\"revision\", run "
+        + $"this command with {Skip}";
 
     /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
     public const string IdReuseWarning =
-        $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, "
-        + $"do this with {Raise}";
+        "below state version 6 fences and ids of leases may be issued a second time: if you use locks, run this "
+        + $"command with {Raise}";
 
     /// <summary>The hint for a cluster that may have got its first etcd clients after the backup.</summary>
     public const string NoEtcdClients =
-        $"the backup knows of no client of etcd: if one came later, its watches miss changes unless you use {Raise}";
+        "the backup records no use by etcd clients: if one connected after the backup, its watches miss changes "
+        + $"unless you use {Raise}";
 
     /// <summary>The revisions that are skipped when the clock can't bound those of the old cluster.</summary>
     private const long Margin = 1_000_000_000;
@@ -71,7 +72,7 @@ internal static class RevisionRaise
         }
 
         var given = Array.FindAll([Raise, Keep, Skip], arguments.Has);
-        return given.Length > 1 ? $"{given[0]} and {given[1]} exclude each other" : null;
+        return given.Length > 1 ? $"{given[0]} and {given[1]} can't be combined" : null;
     }
 
     public static string Describe(long raisedTo) =>
@@ -81,7 +82,7 @@ internal static class RevisionRaise
 
     public static string DescribeSkip(long skippedTo) =>
         FormattableString.Invariant(
-            $"the revision continues at {skippedTo}, and the history stays: no lost ETag matches"
+            $"the revision continues at {skippedTo}, and the history stays: ETags of lost writes can't match new rows"
         );
 
     /// <summary>

@@ -87,7 +87,7 @@ internal sealed record SurvivingFolder(string Path)
         var found = new SurvivingFolder(System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path)));
         if (!Directory.Exists(found.Path))
         {
-            return found.WithProblem("it is not there");
+            return found.WithProblem("it does not exist");
         }
 
         if (DataFolder.FindLockHolder(found.Path) is { } user)
@@ -149,8 +149,8 @@ internal sealed record SurvivingFolder(string Path)
             }
             : WithProblem(
                 identity is null
-                    ? $"its {IdentityName} is missing or damaged"
-                    : $"its {IdentityName} is of format {identity.Format}"
+                    ? $"its {IdentityName} is missing or corrupt"
+                    : $"its {IdentityName} has the unsupported format {identity.Format}"
             );
     }
 
@@ -162,9 +162,9 @@ internal sealed record SurvivingFolder(string Path)
         return pointer switch
         {
             { HasAside: true } => found.WithDamage(
-                $"its node has set aside {string.Join(", ", aside.Prepend("its rows"))}: {pointer.Reason}"
+                $"its node has quarantined {string.Join(", ", aside.Prepend("its rows"))}: {pointer.Reason}"
             ),
-            { Phase: RebuildPhase.DamageRecorded } => found.WithDamage($"its node found it damaged: {pointer.Reason}"),
+            { Phase: RebuildPhase.DamageRecorded } => found.WithDamage($"its node found it corrupt: {pointer.Reason}"),
             _ => found,
         };
     }
@@ -187,7 +187,7 @@ internal sealed record SurvivingFolder(string Path)
             Logs = logs,
             LogBase = remains[0].Base,
         };
-        found = log.FirstDamage is { } damage ? found.WithDamage($"its log is damaged: {damage}") : found;
+        found = log.FirstDamage is { } damage ? found.WithDamage($"its log is corrupt: {damage}") : found;
         if (
             Pointer!.UsesSyncMarker
             && SyncMarker.Read(LocalDisk.Instance, Path) is { } synced
@@ -199,7 +199,7 @@ internal sealed record SurvivingFolder(string Path)
 
         if (log.VoteTerm is null || log.VoteTerm < term)
         {
-            return found.WithProblem("it has no vote file that fits its log");
+            return found.WithProblem("it has no vote file that matches its log");
         }
 
         if (found.Damage.IsEmpty || remains.Exists(one => one is { HasEnd: true, Last.Index: > 0 }))
@@ -214,7 +214,8 @@ internal sealed record SurvivingFolder(string Path)
                 AbandonedFrom = lost,
             }
             : found.WithProblem(
-                $"the end of its log is lost. If no other folder has it, give it up with {RecoverCommand.Skip} {lost}"
+                "the end of its log is lost. If no other directory has it, accept the loss with "
+                    + $"{RecoverCommand.Skip} {lost}"
             );
     }
 
@@ -246,7 +247,8 @@ internal sealed record SurvivingFolder(string Path)
         };
         return rows.Index > last.Index && !((pointer.HasAside || AbandonedFrom is not null) && Term >= rows.Term)
             ? found.WithProblem(
-                $"its rows stand at entry {rows.Index}, and its log ends at {last.Index}: the log lost its end"
+                $"its rows are applied up to entry {rows.Index}, and its log ends at {last.Index}: the end of the "
+                    + "log is lost"
             )
             : found;
     }
@@ -269,7 +271,7 @@ internal sealed record SurvivingFolder(string Path)
         catch (StorageException damaged)
         {
             var found = store is null ? this : this with { Stores = Stores.Add(store) };
-            return isAside ? found : found.WithDamage($"its rows are damaged: {damaged.Reason}");
+            return isAside ? found : found.WithDamage($"its rows are corrupt: {damaged.Reason}");
         }
     }
 

@@ -89,7 +89,12 @@ internal sealed class SurvivingLog
                     || !LogRecord.IsIntact(bytes, record.Salt, record.Offset)
                 )
                 {
-                    throw new LogDamageException(file.Path, record.Offset, header.Index, "a record has just changed");
+                    throw new LogDamageException(
+                        file.Path,
+                        record.Offset,
+                        header.Index,
+                        "a record changed while it was being read"
+                    );
                 }
 
                 var payload = bytes.AsMemory(LogRecord.HeaderBytes, header.Length);

@@ -164,7 +164,7 @@ internal static class VerifiedBackup
         {
             { IsIncrement: false } =>
                 $"full: {header.Files.Length} files, history from revision {header.OldestRevision} on",
-            _ when header.Since == header.Revision => $"{header.Kind}: no revision behind {header.Since}",
+            _ when header.Since == header.Revision => $"{header.Kind}: no revision after {header.Since}",
             _ => $"{header.Kind}: revisions {header.Since + 1} to {header.Revision}",
         };
         var leaderless = header switch

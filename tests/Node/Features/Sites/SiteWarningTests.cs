@@ -158,7 +158,7 @@ public sealed class SiteWarningTests
         await node.WriteAsync("PUT", "/v1/tables/unsure", """{"key":"given","leaderless":{"n":1}}""");
 
         Assert.StartsWith(
-            "the table unsure was defined: n is the number of voters, and the table is placed",
+            "the table unsure was defined: n is the number of voters, and the table is sharded",
             Assert.Single(node.Logged.Lines),
             StringComparison.Ordinal
         );

@@ -182,14 +182,16 @@ public sealed class HealthTests
     [InlineData(
         2,
         false,
-        "the others have yet to fill this node's replica of 2 of the tables without a leader: see "
+        "the other nodes have yet to copy the missing rows to "
+            + "this node's replica of 2 of the leaderless tables: see "
             + "'raftctl table copies TABLE'"
     )]
     [InlineData(
         2,
         true,
-        "the others can't fill this node's replica of 2 of the tables without a leader, because its "
-            + "disk is low: give the disk more space"
+        "the other nodes can't copy the missing rows to "
+            + "this node's replica of 2 of the leaderless tables, because its "
+            + "disk is nearly full: give the disk more space"
     )]
     [InlineData(0, true, null)]
     public async Task A_copy_that_waits_for_room_names_the_disk(int incomplete, bool isLow, string? said)

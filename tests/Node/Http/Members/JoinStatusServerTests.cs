@@ -34,7 +34,7 @@ public sealed class JoinStatusServerTests
         using var ready = await http.GetAsync("/readyz", TestContext.Current.CancellationToken);
         Assert.Equal(HttpStatusCode.ServiceUnavailable, ready.StatusCode);
         Assert.Contains(
-            "lets it join: nobody leads",
+            "waiting to join the cluster: nobody leads",
             await ready.Content.ReadAsStringAsync(TestContext.Current.CancellationToken),
             StringComparison.Ordinal
         );

@@ -34,7 +34,7 @@ public sealed class AppendTests
     [Theory]
     [InlineData("""{"op":"append","key":"a","value":"345"}""", 413, "would have 5 bytes")]
     [InlineData("""{"op":"append","key":"a"}""", 400, "then[0].value")]
-    [InlineData("""{"op":"append","table":"t","key":"a","value":"3"}""", 400, "append is for kv")]
+    [InlineData("""{"op":"append","table":"t","key":"a","value":"3"}""", 400, "append works only on kv")]
     [InlineData("""{"op":"append","key":"guarded/a","value":"3"}""", 412, "guarded by the lock")]
     public async Task Append_that_is_rejected_names_the_cause_and_changes_nothing(
         string operation,

@@ -52,7 +52,7 @@ public sealed class EarlierDefinitionTests
 
         var made = await node.SendAsync("PUT", Table, """{"leaderless":{"n":1}}""");
 
-        Assert.Contains("state partitions too", made.Text, StringComparison.Ordinal);
+        Assert.Contains("specify partitions too", made.Text, StringComparison.Ordinal);
         Assert.Equal("{}", (await node.GetAsync(Table)).Json.GetProperty("leaderless").GetRawText());
     }
 

@@ -165,7 +165,7 @@ public sealed class DataFolderTests : IDisposable
         Open(Identity());
         File.WriteAllText(Path.Combine(Data, "identity.json"), json);
 
-        AssertRefused($"has a damaged identity.json. {Remedy}", Identity());
+        AssertRefused($"has a corrupt identity.json. {Remedy}", Identity());
     }
 
     [Fact]
@@ -197,7 +197,7 @@ public sealed class DataFolderTests : IDisposable
 
         Assert.Equal(valid, File.ReadAllText(file));
         File.WriteAllText(file, valid.Replace("04d", "04e", StringComparison.Ordinal));
-        AssertRefused($"has a damaged identity.json. {Remedy}", Identity());
+        AssertRefused($"has a corrupt identity.json. {Remedy}", Identity());
     }
 
     [Fact]
@@ -205,7 +205,7 @@ public sealed class DataFolderTests : IDisposable
     {
         Open(Identity() with { Format = 2 });
 
-        AssertRefused("is of format 2; this version reads 1", Identity());
+        AssertRefused("has format 2; this version reads 1", Identity());
     }
 
     [Fact]
@@ -245,7 +245,7 @@ public sealed class DataFolderTests : IDisposable
             fault ??= folder!.Claim(identity, SpecifiedOptions.All);
         }
 
-        Assert.Equal(new StartFault(ExitCode.DataFolder, $"data folder {Data} {why}"), fault);
+        Assert.Equal(new StartFault(ExitCode.DataFolder, $"data directory {Data} {why}"), fault);
     }
 
     private static NodeIdentity Identity()

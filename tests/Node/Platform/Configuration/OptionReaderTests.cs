@@ -340,11 +340,11 @@ public sealed class OptionReaderTests
             },
             {
                 "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:1/127.0.0.1:4",
-                "--members has 'n2=http://127.0.0.1:1/127.0.0.1:4' beside 'n1=http://127.0.0.1:1/127.0.0.1:2': ids and addresses must differ"
+                "--members has both 'n2=http://127.0.0.1:1/127.0.0.1:4' and 'n1=http://127.0.0.1:1/127.0.0.1:2': ids and addresses must differ"
             },
             {
                 "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2",
-                "--members 'n2': a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it"
+                "--members 'n2': a member must be written as ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it"
             },
             {
                 "--node n1 --data d --members n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:3/no/pe:",
@@ -382,7 +382,7 @@ public sealed class OptionReaderTests
             },
             {
                 "--node n1 --data d --heartbeat-interval 300ms",
-                "--heartbeat-interval 300ms is too long: three must fit into the election timeout of 600ms"
+                "--heartbeat-interval 300ms is too long: three heartbeats must fit into the election timeout of 600ms"
             },
             { "--node n1 --data d --state-version 1", "--state-version '1' is not an integer from 2 to 9" },
             { "--node n1 --data d --state-version 10", "--state-version '10' is not an integer from 2 to 9" },
@@ -559,7 +559,7 @@ public sealed class OptionReaderTests
 
         Assert.Equal(odd, options.Data);
         Assert.Contains(
-            "The folder exists and has data, so it is used",
+            "The directory exists and has data, so it is used",
             Assert.Single(options.Warnings),
             StringComparison.Ordinal
         );

@@ -68,7 +68,7 @@ public sealed class CertificateTests : IDisposable
         await using var stream = await protecting;
         Assert.Null(called.CheckCaller(await shown, "n1", known: null));
         Assert.Contains("not n3", called.CheckCaller(await shown, "n3", known: null), StringComparison.Ordinal);
-        Assert.Equal("n1 shows no certificate", called.CheckCaller(null, "n1", known: null));
+        Assert.Equal("n1 presented no certificate", called.CheckCaller(null, "n1", known: null));
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class CertificateTests : IDisposable
             var member = new Member(id, new Uri("https://127.0.0.1:1"), new IPEndPoint(IPAddress.Loopback, 1));
             var (protecting, _) = await MeetAsync(n1, other, member);
             Assert.Contains(
-                "is not to be trusted",
+                "is not trusted",
                 (await Assert.ThrowsAsync<IOException>(() => protecting)).Message,
                 StringComparison.Ordinal
             );
@@ -115,7 +115,13 @@ public sealed class CertificateTests : IDisposable
             TimeProvider.System,
             NullLogger.Instance
         );
-        foreach (var (id, said) in new[] { ("n2", null), ("shop", "is no node's: it does not name nodes.example") })
+        foreach (
+            var (id, said) in new[]
+            {
+                ("n2", null),
+                ("shop", "is not a node certificate: it does not name nodes.example"),
+            }
+        )
         {
             var other = NodeCertificates.Open(Files(_folder, id), TimeProvider.System, NullLogger.Instance);
             var (protecting, _) = await MeetAsync(
@@ -220,8 +226,8 @@ public sealed class CertificateTests : IDisposable
         foreach (
             var (folder, id, said) in new[]
             {
-                (elsewhere, "n1", "is of none of the CAs"),
-                (_folder, "old", "does not hold now"),
+                (elsewhere, "n1", "is not signed by any of the CAs"),
+                (_folder, "old", "is expired or not yet valid"),
             }
         )
         {
@@ -387,12 +393,13 @@ public sealed class CertificateTests : IDisposable
             {
                 "n1.key",
                 "-----BEGIN PRIVATE KEY-----\nMIIB\n-----END PRIVATE KEY-----\n",
-                "n1.key holds a private key that is damaged"
+                "n1.key holds a private key that is corrupt"
             },
             {
                 "n1.key",
                 "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
-                "n1.key holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on; it has a certificate"
+                "n1.key holds no private key: PEM is expected, starting with -----BEGIN PRIVATE KEY-----; "
+                    + "it has a certificate"
             },
             { "ca.crt", "nothing", "ca.crt holds no certificate" },
         };

@@ -90,7 +90,7 @@ public sealed class ClientCertificateTests : IDisposable
                     [
                         (null, "a token is needed"),
                         ("clients/nobody", "raftctl token create nobody"),
-                        ("strange/web", "is not to be trusted"),
+                        ("strange/web", "is not trusted"),
                     ]
             )
             {

@@ -43,7 +43,7 @@ public sealed class ExportWatchTests : ILogger
 
             watch.Exported(30, arrived: true);
             Assert.Contains(
-                " 20 spans were lost so far: more of them are made than can be sent",
+                " 20 spans were lost so far: spans are created faster than they can be sent",
                 Assert.Single(_lines).Line,
                 StringComparison.Ordinal
             );

@@ -200,7 +200,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("backup needs verify or restore")]
+    [InlineData("backup needs a subcommand: list, verify, restore or rows")]
     [InlineData("backup verify needs the file of a backup", "verify")]
     [InlineData(
         "--to-revision 'x' is not a revision",
@@ -214,7 +214,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         "x"
     )]
     [InlineData("--data is missing", "restore", "f", "--node", "n")]
-    [InlineData("--node is missing or no name", "restore", "f", "--data", "d")]
+    [InlineData("--node is missing or not a valid name", "restore", "f", "--data", "d")]
     [InlineData(
         "--http 'ftp://a' is not in the form http://HOST:PORT",
         "restore",

@@ -55,7 +55,7 @@ public sealed class RecoveryTests : IDisposable
 
         var (code, output, _) = await RunAsync("--data", data, "--i-accept-data-loss");
         Assert.Equal(ExitCode.Ok, code);
-        Assert.Contains("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN", output, StringComparison.Ordinal);
+        Assert.Contains("NEVER START A NODE ON THE OTHER OLD DIRECTORIES AGAIN", output, StringComparison.Ordinal);
         var after = Identity("n2");
         Assert.Equal((identity.Epoch + 1, identity.Node, identity.Cluster), (after.Epoch, after.Node, after.Cluster));
         Assert.NotEqual(identity.ClusterId, after.ClusterId);
@@ -87,9 +87,9 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Theory]
-    [InlineData("log", "its log is damaged")]
-    [InlineData("rows", "its rows are damaged")]
-    [InlineData("noted", "its node found it damaged: a bad block")]
+    [InlineData("log", "its log is corrupt")]
+    [InlineData("rows", "its rows are corrupt")]
+    [InlineData("noted", "its node found it corrupt: a bad block")]
     public async Task A_damaged_folder_is_named_and_used_if_it_has_lost_no_write(string what, string expected)
     {
         await MakeAsync("n1", 3, 50);
@@ -103,9 +103,9 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Theory]
-    [InlineData("vote", "its log is damaged: vote")]
-    [InlineData("identity", "its identity.json is missing or damaged")]
-    [InlineData("absent", "it is not there")]
+    [InlineData("vote", "its log is corrupt: vote")]
+    [InlineData("identity", "its identity.json is missing or corrupt")]
+    [InlineData("absent", "it does not exist")]
     public async Task A_folder_that_can_not_be_trusted_is_named_and_never_chosen(string what, string expected)
     {
         await MakeAsync("n1", 3, 50);
@@ -119,7 +119,7 @@ public sealed class RecoveryTests : IDisposable
         var alone = await RunAsync("--data", _folder.Sub("n1"), "--i-accept-data-loss");
         Assert.Equal(ExitCode.DataFolder, alone.Code);
         Assert.Contains(
-            "none of these folders can be used: restore a backup instead; nothing was changed",
+            "none of these directories can be used: restore a backup instead; nothing was changed",
             alone.Error,
             StringComparison.Ordinal
         );
@@ -150,7 +150,7 @@ public sealed class RecoveryTests : IDisposable
         );
         var strangers = await RunAsync("--data", $"{_folder.Sub("n1")},{_folder.Sub("n2")}", "--i-accept-data-loss");
         Assert.Equal(ExitCode.DataFolder, strangers.Code);
-        Assert.Contains("of different clusters", strangers.Error, StringComparison.Ordinal);
+        Assert.Contains("belong to different clusters", strangers.Error, StringComparison.Ordinal);
 
         Assert.Null(DataFolder.Open(_folder.Sub("n1"), out var held));
         using (held)
@@ -168,8 +168,8 @@ public sealed class RecoveryTests : IDisposable
     [InlineData("--data is missing")]
     [InlineData("'0' is not the index of a log entry", "--data", "a", "--skip-entry", "7,0")]
     [InlineData("'-1' is not a number of revisions", "--data", "a", "--skip-entry", "7:-1")]
-    [InlineData("--data names a folder twice", "--data", "a,./a")]
-    [InlineData("'b' belongs to no option", "--data", "a", "b")]
+    [InlineData("--data names a directory twice", "--data", "a,./a")]
+    [InlineData("'b' is an unexpected argument", "--data", "a", "b")]
     [InlineData(
         "--i-accept-dataloss is not an option here; did you mean --i-accept-data-loss?",
         "--data",

@@ -99,7 +99,7 @@ public sealed class RevisionRaiseTests : IDisposable
                 error
             )
         );
-        Assert.Contains("exclude each other", error.ToString(), StringComparison.Ordinal);
+        Assert.Contains("can't be combined", error.ToString(), StringComparison.Ordinal);
     }
 
     [Theory]

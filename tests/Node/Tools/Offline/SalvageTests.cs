@@ -30,7 +30,7 @@ public sealed class SalvageTests : IDisposable
         await IsRejectedAsync("use --skip-entry 190;");
         await IsRejectedAsync("use --skip-entry 190,195;", "--skip-entry", "190");
         await IsRejectedAsync("there is no entry 201", "--skip-entry", "201");
-        await IsRejectedAsync("the rows of every folder have it", "--skip-entry", "5");
+        await IsRejectedAsync("already applied to the rows in every directory", "--skip-entry", "5");
 
         var said = await RecoversAllButAsync(190, 195);
 
@@ -96,7 +96,7 @@ public sealed class SalvageTests : IDisposable
     {
         await MakeAsync();
         Array.ForEach(Folders, data => FlipEntry(data, 180));
-        await IsRejectedAsync("entry 180 is in no log");
+        await IsRejectedAsync("entry 180 is missing from all logs");
         await RecoversAllButAsync(180);
     }
 
@@ -187,7 +187,7 @@ public sealed class SalvageTests : IDisposable
     {
         await MakeAsync();
         Array.ForEach(Folders, data => FlipEntry(data, Last));
-        await IsRejectedAsync("give it up with --skip-entry 200");
+        await IsRejectedAsync("accept the loss with --skip-entry 200");
         Assert.Contains("LEFT OUT", await RecoversAllButAsync(Last), StringComparison.Ordinal);
     }
 

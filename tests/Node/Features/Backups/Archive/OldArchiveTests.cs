@@ -138,7 +138,7 @@ public sealed class OldArchiveTests : IAsyncLifetime
         _bucket.Objects[$"{other.History}/{other.Prefix}20200101T000000000Z-r1{BackupFormat.Suffix}"] = [];
         (await RestoreAsync()).Fails(ExitCode.Usage, "choose one with --history");
         var list = await RunAsync(["list", MemoryBucket.Url, .. _bucket.Options]);
-        Assert.EndsWith($"from a history of epoch {Owner.Epoch}", list.Output.TrimEnd(), StringComparison.Ordinal);
+        Assert.EndsWith($"from an incarnation of epoch {Owner.Epoch}", list.Output.TrimEnd(), StringComparison.Ordinal);
         string[] verify = ["verify", $"{MemoryBucket.Url}/{Owner.History}", "--quick", "--json", .. _bucket.Options];
         (await RunAsync(verify)).Reaches(_node.Node.Store.Applied);
     }
