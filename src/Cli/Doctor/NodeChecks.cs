@@ -294,7 +294,8 @@ internal static class NodeChecks
         var message =
             $"history reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, to "
             + $"revision {history.OldestRevision} of {history.Revision}; kept for "
-            + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}{revisionLimit}";
+            + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}"
+            + revisionLimit;
         if (report is { KeepHistoryMs: null, KeepRevisions: null })
         {
             yield return new Finding(

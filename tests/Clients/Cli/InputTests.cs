@@ -52,8 +52,8 @@ public sealed class InputTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("put k \uFFFD", "put\0k\0\xff\0", "word 3 of the command line is not UTF-8")]
-    [InlineData("put \uFFFD v", "dotnet\0raftctl.dll\0put\0k\xfe\0v\0", "word 2 of the command line is not UTF-8")]
+    [InlineData("put k \uFFFD", "put\0k\0\xff\0", "argument 3 of the command line is not UTF-8")]
+    [InlineData("put \uFFFD v", "dotnet\0raftctl.dll\0put\0k\xfe\0v\0", "argument 2 of the command line is not UTF-8")]
     [InlineData("get \uFFFD", "raftctl\0get\0\xef\xbf\xbd\0", null)]
     [InlineData("get é", "raftctl\0get\0\xff\0", null)]
     public void A_word_that_is_not_UTF8_is_rejected_and_not_changed(string words, string given, string? fault)
@@ -66,9 +66,9 @@ public sealed class InputTests : IAsyncLifetime
     [Theory]
     [InlineData("http://h:1/v1/kv", "with keys", "v1/kv/")]
     [InlineData("http://h:1/v1/kv/app/", "with keys", "app/v1/kv/")]
-    [InlineData("http://h:1/v1", "", "write http://h:1.")]
-    [InlineData("http://h:1/ui", "", "write http://h:1.")]
-    [InlineData("http://h:1/ui#/rows", "", "write http://h:1.")]
+    [InlineData("http://h:1/v1", "", "use http://h:1.")]
+    [InlineData("http://h:1/ui", "", "use http://h:1.")]
+    [InlineData("http://h:1/ui#/rows", "", "use http://h:1.")]
     [InlineData("http://proxy/raft", null, null)]
     [InlineData("http://proxy/v1/raft", null, null)]
     public void Endpoint_with_an_API_path_is_rejected_and_its_earlier_rows_are_found(
