@@ -181,7 +181,10 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [Fact]
     public async Task Conflicting_backup_arguments_are_rejected_by_name()
     {
-        await IsRefusedAsync("is an increment since revision 2: name the full backup it builds on first", First);
+        await IsRefusedAsync(
+            "is an incremental backup since revision 2: name the full backup it builds on first",
+            First
+        );
         await IsRefusedAsync("revisions 3 to 4 are missing", Full, Second);
         await IsRefusedAsync("list the files from oldest to newest", Full, First, Second, First);
         await IsRefusedAsync("only the first file may be a full backup", Full, Full);
