@@ -16,7 +16,7 @@ internal static class HealthCommand
         Usage: raftcluster-node health [--ready] [the node's options]
 
         The options are the node's own, from the command line, the environment and the file; --node, --http or --members, and
-        --listen tell where it is. Without --ready it checks that the process is alive (/livez), with it that the node can
+        --listen tell where it is. Without --ready it checks that the process works (/livez), with it that the node can
         serve (/readyz): don't restart a node that is not ready, because the cause may be the other nodes.
         Exit codes: 0 it is healthy, 1 it is not, or does not respond within 5 s, 2 usage.
         """;

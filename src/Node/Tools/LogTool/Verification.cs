@@ -90,7 +90,7 @@ internal sealed class Verification
         writer.WriteLine(
             _voteTerm is { } term
                 ? "vote      term "
-                    + $"{term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start repairs it" : "")}"
+                    + $"{term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start fixes it" : "")}"
                 : "vote      none"
         );
         if (_torn is { } torn)

@@ -37,7 +37,7 @@ internal static partial class BackupCommand
         rows prints the rows of leaderless tables, for 'raftctl backup load'. --rows-later leaves those of sharded
         tables out of a restore.
         BACKUPS is an ARCHIVE, or the FILE of a full backup and then its incremental backups in order.
-        ARCHIVE is a directory of scheduled backups, or s3://BUCKET/PREFIX with --s3-credentials FILE [--s3-endpoint URL]
+        ARCHIVE is a directory of scheduled backups or s3://BUCKET/PREFIX with --s3-credentials FILE [--s3-endpoint URL]
         [--s3-region NAME] [--s3-addressing STYLE] [--insecure]. --history NAME chooses one incarnation of the cluster.
         TARGET is [--to-revision N] or [--to-time TIME], such as 2027-01-31T17:59:00Z. The default is the newest.
         --identity FILE has age's private keys for encrypted backups, and may be repeated.

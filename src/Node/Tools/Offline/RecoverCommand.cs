@@ -24,7 +24,7 @@ internal static class RecoverCommand
         Without --i-accept-data-loss it shows what each surviving data directory holds, and changes nothing.
         With it, the directory with the newest log becomes the only member of a new cluster, in the next epoch.
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
-        Where that directory is corrupt, entries and rows come from the others, and from files that a rebuild quarantined.
+        Where that directory is corrupt, entries and rows come from the others, and from what a rebuild quarantined.
         --skip-entry leaves out a log entry that no node can apply, and keeps all others. A node logs it as it exits.
         Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
