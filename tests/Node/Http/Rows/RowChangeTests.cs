@@ -224,7 +224,7 @@ public sealed class RowChangeTests
         var refused = await node.SendAsync("PATCH", Row + query, body, Json);
 
         Assert.Equal(400, refused.Status);
-        Assert.Contains("without a leader", refused.Text, StringComparison.Ordinal);
+        Assert.Contains("leaderless table", refused.Text, StringComparison.Ordinal);
     }
 
     [Fact]
