@@ -109,7 +109,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                     var isFirst = resume is null;
                     while (true)
                     {
-                        (var line, failed) = await feed.NextAsync(cancellationToken);
+                        (var line, failed) = await feed.NextAsync(_query.MaxEventBytes, cancellationToken);
                         if (line is null)
                         {
                             // The connection has ended. If it has failed, "failed" says how.

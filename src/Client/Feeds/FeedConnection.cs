@@ -142,14 +142,20 @@ internal sealed class FeedConnection : IDisposable
 
     /// <summary>Returns the next line, or the failure that ended the feed; neither if it should be reopened.</summary>
     /// <exception cref="OperationCanceledException">The caller cancelled.</exception>
-    internal async ValueTask<(FeedLine? Line, Attempt? Failed)> NextAsync(CancellationToken cancellation)
+    internal async ValueTask<(FeedLine? Line, Attempt? Failed)> NextAsync(int? maxBytes, CancellationToken cancellation)
     {
         AttemptTimer? lastTimer = null;
         try
         {
             while (true)
             {
-                if (TakeLine() is { } line)
+                var line = TakeLine();
+                if ((line?.Length ?? (_length - _begin)) > maxBytes)
+                {
+                    throw new InvalidDataException($"An event of the feed exceeds MaxEventBytes, which is {maxBytes}.");
+                }
+
+                if (line is not null)
                 {
                     return (FeedLine.Parse(line), null);
                 }

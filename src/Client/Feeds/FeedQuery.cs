@@ -44,6 +44,12 @@ public sealed record FeedQuery
     /// </summary>
     public Action<string>? OnAbsentTable { get; init; }
 
+    /// <summary>
+    /// The largest event to hold in memory, in bytes of JSON. The feed throws <see cref="InvalidDataException"/> at a
+    /// larger one, such as a large range delete. Null, the default, accepts any size.
+    /// </summary>
+    public int? MaxEventBytes { get; init; }
+
     /// <summary>Builds the path and query for one connection.</summary>
     /// <param name="from">Replaces <see cref="From"/>, because a feed that reconnects starts later.</param>
     /// <param name="resume">The row after which an interrupted snapshot continues, escaped; null for none.</param>

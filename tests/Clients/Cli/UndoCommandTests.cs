@@ -322,6 +322,28 @@ public sealed class UndoCommandTests
         static string Put(string key, int fee, int n) => IndexedTable.PutOf(key, $$"""{"fee":{{fee}},"n":{{n}}}""");
     }
 
+    [Fact, Long]
+    public async Task Preview_does_not_load_a_large_range_delete_of_another_table()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+        foreach (var key in Enumerable.Range(0, 40))
+        {
+            await node.WriteAsync("PUT", $"/v1/kv/{key}", new string('x', 1_000_000));
+        }
+
+        var before = node.Store.Applied.Revision;
+        const string Log = """{"op":"put","key":"log","value":"written"}""";
+        await node.TransactAsync(IndexedTable.PutOf("a", "{}"), Log);
+        await node.SendAsync("DELETE", "/v1/kv?all=true");
+        await node.TransactAsync(IndexedTable.PutOf("b", "{}"), Log);
+
+        var preview = (await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 3} --json")).Out;
+
+        Assert.Contains($"deletes after revision {before + 1} were not checked", preview, StringComparison.Ordinal);
+        Assert.Equal(2, JsonElement.Parse(preview).GetProperty("splitTransactions").GetArrayLength());
+    }
+
     [Fact]
     public async Task Column_of_a_row_that_was_inserted_again_gets_the_inserted_value()
     {

@@ -5,8 +5,8 @@ namespace RaftCluster.Cli;
 /// <summary>Finds the transactions of which an undo would revert one change, and keep another.</summary>
 internal sealed class SplitTransactions(UndoHistory history, ImportPlan plan, string[] only, UndoReport report)
 {
-    /// <summary>A range delete of more rows is too large an event to hold in memory.</summary>
-    private const int MaxDeletes = 100_000;
+    /// <summary>A range delete, in any table, is one event of any size.</summary>
+    private const int MaxEventBytes = 32 << 20;
 
     private readonly ILookup<string, LaterChange> _again = report.ChangedAgain.ToLookup(static row => row.Key);
     private readonly HashSet<string> _skipped =
@@ -16,36 +16,44 @@ internal sealed class SplitTransactions(UndoHistory history, ImportPlan plan, st
         .. report.Rejected.Select(static row => row.Key),
     ];
     private readonly List<SplitTransaction> _found = [];
+    private long _lastChecked = history.Start;
 
     internal async Task<List<SplitTransaction>> FindAsync()
     {
-        var kinds = report.Deleted > MaxDeletes ? UndoHistory.Writes : [];
-        if (!kinds.IsEmpty)
-        {
-            report.Notes.Add(
-                "too many rows were deleted to check whether the undo reverts only part of their transactions"
-            );
-        }
-
-        // --overwrite also reverts parts of later transactions.
-        var last = plan.KeepsExisting || _again.Count == 0 ? history.End : history.Newest;
         try
         {
-            await history.ReadAsync(new() { Kinds = kinds }, history.Start, last, Check);
+            await CheckAsync(new());
         }
         catch (RaftClusterException denied) when (denied.Code is "forbidden")
         {
-            report.Notes.Add(
-                "the token has limited access, so only these rows were checked for partly reverted transactions"
-            );
-            await history.ReadAsync(history.OwnRows with { Kinds = kinds }, history.Start, last, Check);
+            report.Notes.Add("the token is limited, so only these rows were checked for split transactions");
+            await CheckAsync(history.OwnRows);
         }
 
         return _found;
     }
 
+    private async Task CheckAsync(FeedQuery query)
+    {
+        // --overwrite also reverts parts of later transactions.
+        var last = plan.KeepsExisting || _again.Count == 0 ? history.End : history.Newest;
+        try
+        {
+            await history.ReadAsync(query with { MaxEventBytes = MaxEventBytes }, _lastChecked, last, Check);
+        }
+        catch (InvalidDataException)
+        {
+            report.Notes.Add(
+                $"deletes after revision {_lastChecked} were not checked for split transactions, "
+                    + "because one transaction is too large"
+            );
+            await history.ReadAsync(query with { Kinds = UndoHistory.Writes }, _lastChecked, last, Check);
+        }
+    }
+
     private void Check(ChangeEvent transaction)
     {
+        _lastChecked = transaction.Revision;
         string? reverted = null;
         string? kept = null;
         foreach (var change in transaction.Changes.Where(static change => !change.Table.StartsWith('$')))

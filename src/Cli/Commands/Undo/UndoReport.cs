@@ -26,9 +26,6 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal long Newer { get; set; }
 
-    /// <summary>The earlier rows that were deleted at any time since, whether they come back or not.</summary>
-    internal long Deleted { get; set; }
-
     internal List<string> Leased { get; } = [];
 
     /// <summary>The deleted rows, which <c>--column</c> does not bring back.</summary>

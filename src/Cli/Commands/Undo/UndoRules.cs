@@ -20,7 +20,6 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
     internal UndoStep? Decide(Row? before, Row? after, Row? now)
     {
-        report.Deleted += before is not null && (now is null || before.Created != now.Created) ? 1 : 0;
         if (Only is [])
         {
             return History is null ? Restore(before, now) : Revert(before, after, now);

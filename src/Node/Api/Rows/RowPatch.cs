@@ -26,7 +26,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
                 Problem.Malformed(
                     "body",
                     "body is a list without a set or remove step. JSON Patch is not supported. "
-                        + "Any other step needs a merged table without a leader, "
+                        + "Any other step needs a leaderless table with merge, "
                         + $"and {found.Name} has a leader: "
                         + "send a merge patch, which is an object, or a transaction with add"
                 )
