@@ -55,7 +55,7 @@ internal static class Rejections
             {
                 Outcome = ProblemOutcome.Unknown,
             },
-            Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
+            Outcome.Failed failed => new Problem(Code(failed.Kind), Reword(failed.Detail), change.FieldOf(failed))
             {
                 Revision = failed.Revision,
                 // A retry can succeed: the row's home may be moving, the retry may be routed to it, or this site may
@@ -64,6 +64,15 @@ internal static class Rejections
             },
             _ => null,
         };
+
+    /// <summary>The state machine's own texts can't change: they are stored, and must be equal on all nodes.</summary>
+    private static string Reword(string detail) =>
+        detail
+            .Replace(" is no number", " is not a number", StringComparison.Ordinal)
+            .Replace(" is no JSON object", " is not a JSON object", StringComparison.Ordinal)
+            .Replace("of which a part could be kept", "whose value or lease could be kept", StringComparison.Ordinal)
+            .Replace("as many as may go at once", "the maximum for one lease", StringComparison.Ordinal)
+            .Replace("once it has heard all", "only after it has caught up with all", StringComparison.Ordinal);
 
     /// <summary>The error for a write whose idempotency key was used by a different request.</summary>
     public static Problem KeyReused(long revision) =>
