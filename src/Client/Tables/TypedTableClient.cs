@@ -80,8 +80,8 @@ public class TableClient<T>
     /// </summary>
     /// <remarks>
     /// Nulls and defaults are stored even if the serializer omits them. But the column's default applies in a new row,
-    /// and for a null that the column forbids. A changed list element is replaced as a whole:
-    /// see <see cref="WriteOptions.ProtectUnknownFields"/>.
+    /// unless the value overrides an initializer, and for a null that the column forbids. A changed list element is
+    /// replaced as a whole: see <see cref="WriteOptions.ProtectUnknownFields"/>.
     /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="change">

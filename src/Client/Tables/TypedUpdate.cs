@@ -120,11 +120,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
 
         if (read is null)
         {
-            // As in a put, the columns that the serializer omits get their defaults, such as a generated id.
-            (_row, _optional) = (after, []);
-            _takesDefault =
-                type.PolymorphismOptions is not null || type.Properties.Any(one => !after.ContainsKey(one.Name));
-            return json;
+            return Create(changed!, after) ? MergePatch.Bytes(_row) : json;
         }
 
         if (mayDecline && JsonNode.DeepEquals(before, after))
@@ -156,6 +152,25 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         Complete(_row, wanted, AsRead(before), after, shape);
         _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
         return MergePatch.Bytes(_row);
+    }
+
+    /// <summary>
+    /// As in a put, the columns that the serializer omits get their defaults, such as a generated id. But a value that
+    /// differs from the type's own initializer was chosen by the caller, so it is stored.
+    /// </summary>
+    /// <returns>Whether the row has more than the serializer wrote.</returns>
+    private bool Create(T value, JsonObject serialized)
+    {
+        _row = serialized.DeepClone().AsObject();
+        if (AsRead([]) is { } found)
+        {
+            Complete(_row, TypedJson.Columns(value, type, []), found, required: null, new JsonShape(type));
+        }
+
+        _optional = [.. _row.Select(static column => column.Key).Where(name => !serialized.ContainsKey(name))];
+        _takesDefault =
+            type.PolymorphismOptions is not null || type.Properties.Any(one => !serialized.ContainsKey(one.Name));
+        return !JsonNode.DeepEquals(_row, serialized);
     }
 
     private JsonObject? AsRead(JsonObject before)

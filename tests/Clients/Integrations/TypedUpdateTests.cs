@@ -86,9 +86,21 @@ public sealed class TypedUpdateTests : AccountTests
                 );
                 if (key != "1")
                 {
-                    // A new row is stored as by a put.
-                    await accounts.PutAsync("put", JsonSerializer.Deserialize<Account>(meant)!, null, Cancellation);
-                    Assert.Equal(await StoredAsync("put"), await StoredAsync(key));
+                    // Only a value that the caller may have left unset takes its column's default, as in a put.
+                    var wanted = JsonSerializer.Deserialize<Account>(meant)!;
+                    await accounts.PutAsync("put", wanted, null, Cancellation);
+                    var put = (await accounts.GetAsync("put", null, Cancellation)).Row!.Value;
+                    Assert.Equal(
+                        JsonSerializer.Serialize(
+                            put with
+                            {
+                                Active = wanted.Active,
+                                Lines = wanted.Lines,
+                                Payment = wanted.Payment ?? put.Payment,
+                            }
+                        ),
+                        JsonSerializer.Serialize(returned.Value)
+                    );
                     continue;
                 }
 
