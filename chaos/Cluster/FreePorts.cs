@@ -96,12 +96,16 @@ internal static class FreePorts
             claim.Listen();
             return claim;
         }
-        catch (SocketException taken) when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse)
+        catch (SocketException taken) when (IsTaken(taken))
         {
             claim.Dispose();
             return null;
         }
     }
+
+    // Windows denies access to a port that is reserved, or that another socket has exclusively.
+    private static bool IsTaken(SocketException failure) =>
+        failure.SocketErrorCode is SocketError.AddressAlreadyInUse or SocketError.AccessDenied;
 
     private static (int First, int End) Range(string? stated) =>
         stated?.Split('-') is [var first, var last]
@@ -119,7 +123,7 @@ internal static class FreePorts
             probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
             return true;
         }
-        catch (SocketException taken) when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse)
+        catch (SocketException taken) when (IsTaken(taken))
         {
             return false;
         }

@@ -10,6 +10,11 @@ internal static class Shim
     /// <exception cref="HarnessException">There is no C compiler, or this is no Linux.</exception>
     public static async Task<string> BuildAsync(string folder, params string[] names)
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            throw new HarnessException("preloading a library needs Linux");
+        }
+
         var library = Path.Combine(folder, $"{names[0]}.so");
         if (Installation.IsPackaged)
         {

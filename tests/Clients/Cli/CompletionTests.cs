@@ -35,7 +35,7 @@ public sealed class CompletionTests
     [InlineData("raftctl frobnicate x", "")]
     public async Task A_bash_completes_words(string typed, string words)
     {
-        Assert.SkipUnless(File.Exists("/bin/bash"), "there is no bash here");
+        Needs.UnixFile("/bin/bash");
         var program = UpRun.Program();
         var parts = typed.Split(' ');
         var script = $$"""

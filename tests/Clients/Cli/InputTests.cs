@@ -97,6 +97,11 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("tables list", ExitCodes.Usage, "See 'raftctl --help'")]
     public async Task A_slip_is_named_before_anything_is_sent(string words, int code, string said)
     {
+        if (words.EndsWith("/dev/zero", StringComparison.Ordinal))
+        {
+            Needs.UnixFile("/dev/zero");
+        }
+
         var prompt = new Prompt { Endpoints = _node.Url, Input = "name,value\na,1\n" };
 
         Assert.Equal(code, await prompt.RunAsync(words.Split(' ')));
@@ -153,6 +158,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("exec \"$@\" put done v >&-", ExitCodes.Ok, "")]
     public async Task Without_somebody_at_the_other_end_it_ends(string script, int code, string said)
     {
+        Needs.UnixFile(script.Contains("/dev/full", StringComparison.Ordinal) ? "/dev/full" : "/bin/sh");
         _ = _node
             .On("PUT", "/v1/kv/done", 201, """{"revision":7,"version":1}""")
             .On("GET", "/v1/kv/done", 200, "v", ("ETag", "\"5\""), ("Raft-Version", "2"));

@@ -15,7 +15,6 @@ public sealed class LockCommandTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "needs a shell");
         _node = await FakeNode.StartAsync();
         _ = _node
             .On("PUT", Acquire, 200, Granted)
@@ -28,6 +27,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_command_runs_under_the_lock_knows_it_and_its_exit_code_is_the_end()
     {
+        Needs.UnixFile("/bin/sh");
         var said = Path.GetTempFileName();
         var prompt = Frozen();
 
@@ -59,6 +59,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task Lock_without_a_name_takes_the_commands_first_word_and_says_so()
     {
+        Needs.UnixFile("/bin/sh");
         var prompt = Frozen();
 
         Assert.Equal(0, await prompt.RunAsync("lock", "--owner", "me", "--", "jobs", "true"));
@@ -72,6 +73,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task With_JSON_its_run_is_told_on_standard_error()
     {
+        Needs.UnixFile("/bin/sh");
         var prompt = Frozen();
 
         Assert.Equal(0, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--json", "--", "true"));
@@ -125,6 +127,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task When_the_lock_is_lost_the_command_is_asked_to_stop_and_76_says_so()
     {
+        Needs.UnixFile("/bin/sh");
         LoseAtFirstSign();
         var folder = Directory.CreateTempSubdirectory();
         var time = new VirtualTime(jumps: false);
@@ -155,6 +158,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_command_that_does_not_stop_is_killed_after_its_grace()
     {
+        Needs.UnixFile("/bin/sh");
         LoseAtFirstSign();
         var folder = Directory.CreateTempSubdirectory();
         var time = new VirtualTime(jumps: false);
@@ -185,6 +189,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task Signals_are_passed_on_and_the_lock_is_released_for_all_that()
     {
+        Needs.UnixFile("/bin/sh");
         var folder = Directory.CreateTempSubdirectory();
         using var stop = new CancellationTokenSource();
         var signals = new SignalRelay();
@@ -220,6 +225,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [InlineData(false)]
     public async Task Children_of_a_script_end_with_it_on_a_lost_lock_or_a_signal(bool isLost)
     {
+        Needs.UnixFile("/bin/sh");
         var folder = Directory.CreateTempSubdirectory();
         var (time, signals) = (new VirtualTime(jumps: false), new SignalRelay());
         var prompt = new Prompt
@@ -276,6 +282,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task Children_of_a_script_that_ends_by_itself_keep_running()
     {
+        Needs.UnixFile("/bin/sh");
         var file = Path.GetTempFileName();
 
         Assert.Equal(
@@ -307,6 +314,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_mistyped_address_is_told_and_a_stated_timeout_ends_the_wait()
     {
+        Needs.UnixFile("/bin/sh");
         var prompt = new Prompt();
 
         Assert.Equal(
@@ -324,6 +332,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task The_locks_that_are_held_are_listed_and_no_owner_commands_the_terminal()
     {
+        Needs.UnixFile("/bin/sh");
         _ = _node.On(
             "GET",
             "/v1/locks?prefix=",
@@ -402,6 +411,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task An_end_without_the_lock_is_told_even_when_the_command_did_not_notice()
     {
+        Needs.UnixFile("/bin/sh");
         _ = _node.Problem("DELETE", "/v1/locks/jobs?fence=42", 409, "held", "not-applied");
         var prompt = Frozen();
 
@@ -412,6 +422,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task Guards_and_times_are_passed_on()
     {
+        Needs.UnixFile("/bin/sh");
         _ = _node.On(
             "PUT",
             "/v1/locks/jobs?ttl=3000ms&owner=me&wait=60000ms&guard=jobs%2F&guard=x&guard-table=users",
@@ -529,6 +540,7 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_leader_says_so_runs_its_command_and_resigns()
     {
+        Needs.UnixFile("/bin/sh");
         _ = _node
             .On("PUT", "/v1/kv/elections/jobs?lease=42", 201, """{"revision":43,"version":1}""")
             .On("GET", "/v1/kv/elections/jobs", 200, "n1:80", ("ETag", "\"43\""), ("Raft-Version", "1"))

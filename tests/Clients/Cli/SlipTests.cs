@@ -287,6 +287,7 @@ public sealed class SlipTests : IAsyncLifetime
     [InlineData("get k --token-file ")]
     public async Task Named_pipe_without_a_writer_can_be_given_up(string line)
     {
+        Needs.Unix("mkfifo");
         File.Delete(_file);
         using (var make = System.Diagnostics.Process.Start("mkfifo", [_file]))
         {

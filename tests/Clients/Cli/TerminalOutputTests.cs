@@ -144,7 +144,7 @@ public sealed class TerminalOutputTests
     [InlineData(false, "")]
     public async Task Long_work_shows_progress_only_on_a_terminal(bool isInteractive, string shown)
     {
-        using var error = new StringWriter();
+        using var error = new StringWriter { NewLine = "\n" };
         var line = new ProgressLine(
             new Terminal
             {

@@ -32,7 +32,7 @@ public sealed class UpTests : IDisposable
             Process.GetProcessById(victim.Pid).Kill();
             var exited = await up.UntilAsync("exited");
             Assert.Equal(
-                (victim.Id, victim.Pid, 137),
+                (victim.Id, victim.Pid, OperatingSystem.IsWindows() ? -1 : 137),
                 (Text(exited, "node"), Number(exited, "pid"), Number(exited, "exitCode"))
             );
             var restarted = await up.UntilAsync("restarted");
@@ -40,9 +40,18 @@ public sealed class UpTests : IDisposable
             Assert.NotEqual(victim.Pid, Number(restarted, "pid"));
             Assert.Equal("v", (await client.GetAsync("a", cancellation: Cancellation)).Row!.Text);
 
-            up.Terminate();
-            _ = await up.UntilAsync("stopped");
-            Assert.Equal(ExitCodes.Ok, await up.ExitAsync());
+            if (OperatingSystem.IsWindows())
+            {
+                // Ctrl-C would reach every process of the console, the tests too.
+                up.KillAtOnce();
+            }
+            else
+            {
+                up.Terminate();
+                _ = await up.UntilAsync("stopped");
+                Assert.Equal(ExitCodes.Ok, await up.ExitAsync());
+            }
+
             await up.NodesGoneAsync();
         }
 

@@ -18,7 +18,10 @@ public abstract class ClusterTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "processes are killed, paused and resumed with Linux's signals");
+        Assert.SkipWhen(
+            !OperatingSystem.IsLinux() && TestContext.Current.Test!.Traits.ContainsKey("Tier"),
+            "the slow tiers need Linux's tools and /proc"
+        );
         _cluster = await StartClusterAsync();
     }
 

@@ -219,6 +219,7 @@ public sealed class PeerHostTests : IDisposable
 
     private void Listen(IPAddress at)
     {
+        Needs.Loopback(at);
         var listener = new TcpListener(at, _port);
         listener.Start();
         _listening[at] = listener;

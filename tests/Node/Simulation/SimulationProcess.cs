@@ -45,7 +45,7 @@ internal static class SimulationProcess
     )
     {
         FailIfMutantIsUnknown();
-        var start = new ProcessStartInfo(ProgramPath)
+        var start = new ProcessStartInfo("dotnet", [typeof(SimulationProcess).Assembly.Location])
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,

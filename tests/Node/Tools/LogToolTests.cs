@@ -415,7 +415,7 @@ public sealed class LogToolTests : IDisposable
     private static (int Code, string[] Lines, string Error) Run(params string[] words)
     {
         using var output = new MemoryStream();
-        using var error = new StringWriter();
+        using var error = new StringWriter { NewLine = "\n" };
         var code = LogCommand.Run(words, output, error, () => false);
         return (
             code,

@@ -15,6 +15,13 @@ internal static class Repository
     /// <summary>All project files.</summary>
     public static IEnumerable<FileInfo> Projects() => Files(new DirectoryInfo(Root), "*.csproj");
 
+    /// <summary>Where a test's source is now. The working copy may have been copied since the compiler saw it.</summary>
+    public static string DirectoryOf(string callerFilePath)
+    {
+        var start = callerFilePath.Replace('\\', '/').LastIndexOf("/tests/", StringComparison.Ordinal);
+        return Path.GetDirectoryName(Root + callerFilePath[start..])!;
+    }
+
     private static IEnumerable<FileInfo> Files(DirectoryInfo folder, string pattern) =>
         folder
             .EnumerateFiles(pattern)

@@ -57,8 +57,8 @@ public sealed class LeaderReachabilityTests
 
     private static Func<ConsensusOptions, ConsensusOptions> Blocking(string id)
     {
-        // The tests never listen on this address.
-        var closed = new IPEndPoint(IPAddress.Parse("127.0.0.9"), FreePorts.Find(1)[0]);
+        // The tests never listen on this port.
+        var closed = new IPEndPoint(IPAddress.Loopback, 1);
         return options => options with { Route = member => member.Id == id ? closed : member.Peer };
     }
 }

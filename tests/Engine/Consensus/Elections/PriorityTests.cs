@@ -27,8 +27,8 @@ public sealed class PriorityTests
     [Fact]
     public async Task Voter_that_cannot_reach_another_one_is_passed_over()
     {
-        // The tests never listen on this address.
-        var closed = new IPEndPoint(IPAddress.Parse("127.0.0.9"), FreePorts.Find(1)[0]);
+        // The tests never listen on this port.
+        var closed = new IPEndPoint(IPAddress.Loopback, 1);
         await using var cluster = await TestCluster.StartAsync(3, Quick);
         await cluster.ChangeAsync(new MemberChange.Alter("n1") { Priority = 200 }, Cancellation);
         await LeadsAsync(cluster, "n1");

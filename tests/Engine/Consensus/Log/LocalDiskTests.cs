@@ -69,7 +69,7 @@ public sealed class LocalDiskTests : IDisposable
     [Fact]
     public void A_full_disk_is_told_from_a_broken_one()
     {
-        Assert.SkipUnless(File.Exists("/dev/full"), "needs a device that is always full");
+        Needs.UnixFile("/dev/full");
         using var file = LocalDisk.Instance.Open("/dev/full", DiskOpen.ReadWrite);
 
         var thrown = Assert.Throws<DiskException>(() => file.Write(0, "x"u8));

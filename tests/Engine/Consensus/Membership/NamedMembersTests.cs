@@ -16,6 +16,7 @@ public sealed class NamedMembersTests
     [Fact]
     public async Task All_of_them_may_come_back_at_other_addresses_at_once()
     {
+        Needs.Loopback(IPAddress.Parse("127.0.1.1"));
         await using var cluster = TestCluster.Make(0);
         cluster.ListenAt = member => new IPEndPoint(_names[member.Peer.Host], member.Peer.Port);
         cluster.Tune = options =>

@@ -146,5 +146,5 @@ internal sealed class RecordedCalls
     private static long Number(string word) => long.Parse(word, CultureInfo.InvariantCulture);
 
     private static string Source([System.Runtime.CompilerServices.CallerFilePath] string source = "") =>
-        Path.Combine(Path.GetDirectoryName(source)!, "record.c");
+        Path.Combine(Repository.DirectoryOf(source), "record.c");
 }

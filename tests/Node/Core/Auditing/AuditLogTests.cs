@@ -88,7 +88,7 @@ public sealed class AuditLogTests : IDisposable
     [InlineData("GET", "/v1/snapshot", null)]
     public async Task Action_that_cannot_be_audited_is_rejected_and_not_done(string verb, string path, string? body)
     {
-        Assert.SkipUnless(System.IO.File.Exists("/dev/full"), "needs a disk that is always full");
+        Needs.UnixFile("/dev/full");
         using var full = new AuditLog("/dev/full", 1 << 20, "n1", TimeProvider.System);
         await using var node = await TestNode.LeaderAsync(audit: full);
         var before = node.Store.Applied;

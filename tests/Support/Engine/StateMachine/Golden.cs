@@ -13,7 +13,7 @@ internal static class Golden
     /// <summary>Compares bytes with a file of hexadecimal lines beside the tests.</summary>
     public static void Matches(string name, ReadOnlySpan<byte> actual, [CallerFilePath] string source = "")
     {
-        var file = Path.Combine(Path.GetDirectoryName(source)!, "golden", name + ".hex");
+        var file = Path.Combine(Repository.DirectoryOf(source), "golden", name + ".hex");
         var text = string.Concat(Convert.ToHexStringLower(actual).Chunk(64).Select(line => new string(line) + "\n"));
         if (Rewrite)
         {
@@ -26,7 +26,7 @@ internal static class Golden
     /// <summary>Reads a file's bytes.</summary>
     public static byte[] Read(string name, [CallerFilePath] string source = "")
     {
-        var file = Path.Combine(Path.GetDirectoryName(source)!, "golden", name + ".hex");
+        var file = Path.Combine(Repository.DirectoryOf(source), "golden", name + ".hex");
         return Convert.FromHexString(File.ReadAllText(file).Replace("\n", "", StringComparison.Ordinal));
     }
 }

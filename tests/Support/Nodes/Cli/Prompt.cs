@@ -57,9 +57,9 @@ internal sealed partial class Prompt
 
     internal async Task<int> RunAsync(params string[] args)
     {
-        using var text = new StringWriter();
+        using var text = new StringWriter { NewLine = "\n" };
         using var bytes = new MemoryStream();
-        using var error = new StringWriter();
+        using var error = new StringWriter { NewLine = "\n" };
         using var input = new MemoryStream(Encoding.UTF8.GetBytes(Input));
         var terminal = new Terminal
         {

@@ -1,19 +1,17 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using System.Text.Json;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Cli;
 
 /// <summary>A <c>raftctl up --json</c> in a process of its own, as built.</summary>
-internal sealed partial class UpRun : IAsyncDisposable
+internal sealed class UpRun : IAsyncDisposable
 {
-    private const int SIGTERM = 15;
-
     /// <summary>Not a measure of anything: what has not happened by then never will.</summary>
     private static readonly TimeSpan _hang = TimeSpan.FromMinutes(3);
 
     private readonly Process _process;
-    private int[] _nodes = [];
+    private readonly List<Process> _nodes = [];
 
     private UpRun(Process process) => _process = process;
 
@@ -55,7 +53,7 @@ internal sealed partial class UpRun : IAsyncDisposable
                 node.GetProperty("data").GetString()!
             ))
             .ToArray();
-        _nodes = [.. nodes.Select(node => node.Pid)];
+        Array.ForEach(nodes, node => Track(node.Pid));
         return new Ready(line.GetProperty("leader").GetString()!, nodes);
     }
 
@@ -69,7 +67,7 @@ internal sealed partial class UpRun : IAsyncDisposable
             {
                 if (happened == "restarted")
                 {
-                    _nodes = [.. _nodes, line.GetProperty("pid").GetInt32()];
+                    Track(line.GetProperty("pid").GetInt32());
                 }
 
                 return line;
@@ -77,7 +75,7 @@ internal sealed partial class UpRun : IAsyncDisposable
         }
     }
 
-    internal void Terminate() => Assert.Equal(0, Kill(_process.Id, SIGTERM));
+    internal void Terminate() => Signals.Send(_process.Id, Signal.Terminate);
 
     internal void KillAtOnce() => _process.Kill();
 
@@ -92,9 +90,9 @@ internal sealed partial class UpRun : IAsyncDisposable
     /// <summary>Ends when none of the nodes' processes is there any more.</summary>
     internal async Task NodesGoneAsync()
     {
-        foreach (var pid in _nodes)
+        foreach (var node in _nodes)
         {
-            await GoneAsync(pid);
+            await node.WaitForExitAsync().WaitAsync(_hang);
         }
     }
 
@@ -106,30 +104,28 @@ internal sealed partial class UpRun : IAsyncDisposable
             await _process.WaitForExitAsync();
         }
 
-        foreach (var pid in _nodes)
+        foreach (var node in _nodes)
         {
             // What a failed test leaves must not outlive it.
-            _ = Kill(pid, 9);
+            node.Kill();
+            node.Dispose();
         }
 
         _process.Dispose();
     }
 
-    private static async Task GoneAsync(int pid)
+    private void Track(int pid)
     {
-        Process process;
         try
         {
-            process = Process.GetProcessById(pid);
+            var node = Process.GetProcessById(pid);
+            // Windows soon reuses the id of a process to which nobody has a handle.
+            _ = node.SafeHandle;
+            _nodes.Add(node);
         }
-        catch (ArgumentException)
+        catch (Exception gone) when (gone is ArgumentException or InvalidOperationException)
         {
-            return;
-        }
-
-        using (process)
-        {
-            await process.WaitForExitAsync().WaitAsync(_hang);
+            // It has exited already.
         }
     }
 
@@ -147,9 +143,6 @@ internal sealed partial class UpRun : IAsyncDisposable
         var here = new DirectoryInfo(AppContext.BaseDirectory);
         return Path.Combine(Repository.Root, "src", "Cli", "bin", here.Parent!.Name, here.Name, "raftctl.dll");
     }
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Kill(int pid, int signal);
 
     internal sealed record Node(string Id, string Http, int Pid, string Data);
 

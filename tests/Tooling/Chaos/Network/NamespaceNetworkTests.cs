@@ -6,6 +6,7 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Tests.Chaos.Network;
 
 /// <summary>No port of the nodes is open: who reaches one is refused, and who doesn't waits in vain.</summary>
+[NeedsRoot]
 public sealed class NamespaceNetworkTests : IAsyncLifetime
 {
     /// <summary>Who is not refused by then waits in vain.</summary>

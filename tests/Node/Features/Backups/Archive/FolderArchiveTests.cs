@@ -472,7 +472,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         );
 
         static string GoldenArchive([CallerFilePath] string test = "") =>
-            Path.Combine(Path.GetDirectoryName(test)!, "..", "golden", "archive-0.4.0");
+            Path.Combine(Repository.DirectoryOf(test), "..", "golden", "archive-0.4.0");
     }
 
     [Fact]

@@ -13,7 +13,7 @@ internal static class Golden
     /// <summary>Holds bytes to those of a file.</summary>
     public static void Matches(string name, byte[] bytes, [CallerFilePath] string test = "")
     {
-        var path = Path.Combine(Path.GetDirectoryName(test)!, "golden", name);
+        var path = Path.Combine(Repository.DirectoryOf(test), "golden", name);
         var dump = Dump(bytes);
         if (Environment.GetEnvironmentVariable("RAFTCLUSTER_GOLDEN") == "write")
         {

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 
 namespace RaftCluster.Tests.EndToEnd.Cluster;
@@ -16,10 +17,25 @@ internal enum Signal
 
 internal static partial class Signals
 {
-    /// <summary>Sends a signal to one process.</summary>
+    /// <summary>Sends a signal to one process. Where there is no such signal, it skips the test.</summary>
     public static void Send(int process, Signal signal)
     {
-        if (Kill(process, (int)signal) != 0)
+        if (signal == Signal.Kill && OperatingSystem.IsWindows())
+        {
+            using var victim = Process.GetProcessById(process);
+            victim.Kill();
+            return;
+        }
+
+        Needs.Unix("signals");
+        var number = (signal, OperatingSystem.IsMacOS()) switch
+        {
+            (Signal.User1, true) => 30,
+            (Signal.Continue, true) => 19,
+            (Signal.Stop, true) => 17,
+            _ => (int)signal,
+        };
+        if (Kill(process, number) != 0)
         {
             throw new Win32Exception(Marshal.GetLastPInvokeError(), $"kill -{signal} {process}");
         }

@@ -9,7 +9,8 @@ namespace RaftCluster.Tests.Consensus.Log.Simulation;
 internal sealed class SimulatedDisk : IDisk
 {
     private const int InputOutputError = 5;
-    private const int NoSpace = 28;
+
+    private static readonly int NoSpace = OperatingSystem.IsWindows() ? 112 : 28;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, SimulatedFile> _seen = [];
@@ -140,21 +141,18 @@ internal sealed class SimulatedDisk : IDisk
     public IReadOnlyList<string> Names() => Look(() => _seen.Keys.Order(StringComparer.Ordinal).ToList());
 
     /// <summary>The bytes of a file, to look at or to damage.</summary>
-    public byte[] BytesOf(string path) => Look(() => _seen[path].Seen);
+    public byte[] BytesOf(string path) => Look(() => _seen[Key(path)].Seen);
 
     public IReadOnlyList<string> List(string folder) =>
         Look(() =>
-            _seen
-                .Keys.Where(path => Path.GetDirectoryName(path) == folder)
-                .Select(path => Path.GetFileName(path))
-                .ToList()
+            _seen.Keys.Where(path => Parent(path) == Key(folder)).Select(path => Path.GetFileName(path)).ToList()
         );
 
     public IReadOnlyList<string> ListFolders(string folder) =>
         Look(() =>
             _seen
-                .Keys.Select(path => Path.GetDirectoryName(path)!)
-                .Where(path => Path.GetDirectoryName(path) == folder)
+                .Keys.Select(Parent)
+                .Where(path => Parent(path) == Key(folder))
                 .Select(path => Path.GetFileName(path))
                 .Distinct()
                 .ToList()
@@ -166,7 +164,7 @@ internal sealed class SimulatedDisk : IDisk
             folder,
             names =>
             {
-                foreach (var path in names.Keys.Where(path => Path.GetDirectoryName(path) == folder).ToList())
+                foreach (var path in names.Keys.Where(path => Parent(path) == Key(folder)).ToList())
                 {
                     names.Remove(path);
                 }
@@ -178,7 +176,7 @@ internal sealed class SimulatedDisk : IDisk
     public IDiskFile Open(string path, DiskOpen openMode)
     {
         SimulatedFile? file = null;
-        if (Look(() => _seen.TryGetValue(path, out file)))
+        if (Look(() => _seen.TryGetValue(Key(path), out file)))
         {
             return new SimulatedHandle(this, file!, path);
         }
@@ -189,20 +187,20 @@ internal sealed class SimulatedDisk : IDisk
         }
 
         file = new SimulatedFile();
-        ChangeNames("creation", path, names => names[path] = file);
+        ChangeNames("creation", path, names => names[Key(path)] = file);
         return new SimulatedHandle(this, file, path);
     }
 
     public void Rename(string from, string to)
     {
-        var file = Look(() => _seen[from]);
+        var file = Look(() => _seen[Key(from)]);
         ChangeNames(
             "renaming",
             from,
             names =>
             {
-                names.Remove(from);
-                names[to] = file;
+                names.Remove(Key(from));
+                names[Key(to)] = file;
             }
         );
     }
@@ -210,8 +208,8 @@ internal sealed class SimulatedDisk : IDisk
     /// <summary>Gives a file a second name.</summary>
     public void Link(string from, string to)
     {
-        var file = Look(() => _seen[from]);
-        ChangeNames("linking", from, names => names[to] = file);
+        var file = Look(() => _seen[Key(from)]);
+        ChangeNames("linking", from, names => names[Key(to)] = file);
     }
 
     /// <summary>Renames a folder with all that is in it.</summary>
@@ -222,16 +220,18 @@ internal sealed class SimulatedDisk : IDisk
             names =>
             {
                 foreach (
-                    var path in names.Keys.Where(path => path.StartsWith(from + "/", StringComparison.Ordinal)).ToList()
+                    var path in names
+                        .Keys.Where(path => path.StartsWith(Key(from) + "/", StringComparison.Ordinal))
+                        .ToList()
                 )
                 {
                     names.Remove(path, out var file);
-                    names[to + path[from.Length..]] = file!;
+                    names[Key(to) + path[from.Length..]] = file!;
                 }
             }
         );
 
-    public void Delete(string path) => ChangeNames("deleting", path, names => names.Remove(path));
+    public void Delete(string path) => ChangeNames("deleting", path, names => names.Remove(Key(path)));
 
     public void SyncFolder(string folder) => Sync(folder, SyncNames, () => { });
 
@@ -280,6 +280,11 @@ internal sealed class SimulatedDisk : IDisk
             }
         }
     }
+
+    /// <summary>Windows takes both kinds of slash, and <see cref="Path"/> mixes them there.</summary>
+    private static string Key(string path) => path.Replace(Path.DirectorySeparatorChar, '/');
+
+    private static string Parent(string path) => Key(Path.GetDirectoryName(path) ?? "");
 
     private bool ShowsTheSameAs(SimulatedDisk other) =>
         _seen.Count == other._seen.Count

@@ -49,8 +49,8 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     /// <summary>Runs <c>raftcluster-node backup</c>.</summary>
     public static async Task<CommandRun> RunAsync(params string[] words)
     {
-        using var output = new StringWriter();
-        using var error = new StringWriter();
+        using var output = new StringWriter { NewLine = "\n" };
+        using var error = new StringWriter { NewLine = "\n" };
         var code = await BackupCommand.RunAsync(words, output, error);
         return new CommandRun(code, output.ToString(), error.ToString());
     }
