@@ -10,7 +10,7 @@ internal sealed class SimulatedDisk : IDisk
 {
     private const int InputOutputError = 5;
 
-    private static readonly int NoSpace = OperatingSystem.IsWindows() ? 112 : 28;
+    private static readonly int NoSpace = OperatingSystem.IsWindows() ? unchecked((int)0x80070070) : 28;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<string, SimulatedFile> _seen = [];
