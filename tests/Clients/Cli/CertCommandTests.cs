@@ -17,6 +17,7 @@ public sealed class CertCommandTests : IDisposable
     [Fact]
     public async Task Repeated_command_fails_unless_it_has_if_missing()
     {
+        Needs.Ecdsa();
         foreach (
             var what in (string[][])
                 [
@@ -40,6 +41,7 @@ public sealed class CertCommandTests : IDisposable
     [Fact]
     public async Task Authority_without_a_key_identifier_signs()
     {
+        Needs.Ecdsa();
         var now = _prompt.Time.GetUtcNow();
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=plain", key, HashAlgorithmName.SHA256);
@@ -58,6 +60,7 @@ public sealed class CertCommandTests : IDisposable
     [Fact]
     public async Task Expired_authority_signs_nothing()
     {
+        Needs.Ecdsa();
         var madeAt = _prompt.Time.GetUtcNow().AddDays(-1).AddMinutes(-1);
         CertificateFiles.MakeAuthority(Certificates, TimeSpan.FromDays(1), madeAt);
 

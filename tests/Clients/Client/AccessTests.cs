@@ -143,6 +143,7 @@ public sealed class AccessTests : IDisposable
         Action<SubjectAlternativeNameBuilder>? name
     )
     {
+        Needs.Ecdsa();
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(issuer is null, false, 0, true));

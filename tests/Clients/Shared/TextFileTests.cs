@@ -49,6 +49,7 @@ public sealed class TextFileTests
     [Fact]
     public void Certificates_are_all_read_however_their_file_was_put_together()
     {
+        Needs.Ecdsa();
         var folder = Directory.CreateTempSubdirectory("raft-pem-").FullName;
         try
         {

@@ -19,6 +19,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
 
     public ValueTask InitializeAsync()
     {
+        Needs.Ecdsa();
         CertificateFiles.MakeAuthority(Certificates, TimeSpan.FromDays(30), DateTimeOffset.UtcNow);
         File.WriteAllText(Path.Combine(_folder, "admin"), Admin);
         return ValueTask.CompletedTask;

@@ -366,7 +366,8 @@ public sealed partial class AccessTests : IDisposable
             _ = await node.SendAsync("POST", "/v1/compact", "{}", Showing(token));
         }
 
-        var lines = (await File.ReadAllLinesAsync(file, TestContext.Current.CancellationToken))
+        var lines = LiveFile
+            .Lines(file)
             .Select(line => JsonDocument.Parse(line).RootElement)
             .Where(line => line.GetProperty("phase").GetString() == "done")
             .ToList();

@@ -136,6 +136,7 @@ public sealed class DescribedAnswerTests
     /// <summary>Checks an issuer whose keys are fetched, and a caller with a limited token.</summary>
     private async Task CheckSignInAsync()
     {
+        Needs.Ecdsa();
         using var provider = new MockProvider();
         await using var node = await GuardedNode.StartAsync(options =>
             options with

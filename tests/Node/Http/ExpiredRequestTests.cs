@@ -76,7 +76,7 @@ public sealed class ExpiredRequestTests : IDisposable
     }
 
     private string? LoggedOutcome() =>
-        File.ReadAllText(_audit.Path).Split('\n') is [_, var line, ""]
+        LiveFile.Text(_audit.Path).Split('\n') is [_, var line, ""]
             ? JsonElement.Parse(line).GetProperty("outcome").GetString()
             : null;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 
 namespace RaftCluster.Tests;
 
@@ -14,6 +15,12 @@ internal static class Needs
     public static void Unix(string feature) => Assert.SkipWhen(OperatingSystem.IsWindows(), $"Windows lacks {feature}");
 
     public static void NoWine(string feature) => Assert.SkipWhen(IsWine, $"Wine lacks {feature}");
+
+    public static void Ecdsa() => NoWine("ECDSA keys");
+
+    /// <summary>The cipher of encrypted backups, which Wine and Windows 10 lack.</summary>
+    public static void ChaCha20() =>
+        Assert.SkipUnless(ChaCha20Poly1305.IsSupported, "this system lacks ChaCha20-Poly1305");
 
     /// <summary>Wine shows the host's devices and programs as files, but can't use them as Unix does.</summary>
     public static void UnixFile(string path) =>

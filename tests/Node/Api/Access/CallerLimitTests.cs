@@ -200,7 +200,7 @@ public sealed class CallerLimitTests : LimitedPair
 
         AssertLimited(await Leader.SendAsync("DELETE /v1/tokens/web", token), "requests");
 
-        var log = await File.ReadAllTextAsync(Leader.Node.Services.Audit!.Path, Cancellation);
+        var log = LiveFile.Text(Leader.Node.Services.Audit!.Path);
         Assert.Contains("token.change", log, StringComparison.Ordinal);
         Assert.DoesNotContain("token.revoke", log, StringComparison.Ordinal);
     }

@@ -66,7 +66,7 @@ public sealed class AuditLogTests : IDisposable
             files
         );
         Assert.All(files, file => Assert.InRange(new FileInfo(_folder.Sub(file!)).Length, 1, 700));
-        Assert.Contains("number 59", System.IO.File.ReadAllText(File), StringComparison.Ordinal);
+        Assert.Contains("number 59", LiveFile.Text(File), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -76,7 +76,7 @@ public sealed class AuditLogTests : IDisposable
         using var log = new AuditLog(File, 1 << 20, "n1", TimeProvider.System);
         await log.RecordAsync(Action("x"));
 
-        var lines = System.IO.File.ReadAllLines(File);
+        var lines = LiveFile.Lines(File);
         Assert.Equal((2, "{\"phase\":\"requ"), (lines.Length, lines[0]));
         Assert.Equal("done", JsonDocument.Parse(lines[1]).RootElement.GetProperty("phase").GetString());
     }
@@ -154,6 +154,5 @@ public sealed class AuditLogTests : IDisposable
     private static AuditAction Action(string what) =>
         AuditAction.OfUser("test", json => json.WriteString("what", what));
 
-    private List<JsonElement> Lines() =>
-        [.. System.IO.File.ReadLines(File).Select(line => JsonDocument.Parse(line).RootElement)];
+    private List<JsonElement> Lines() => [.. LiveFile.Lines(File).Select(line => JsonDocument.Parse(line).RootElement)];
 }

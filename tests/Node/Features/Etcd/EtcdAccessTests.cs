@@ -314,7 +314,7 @@ public sealed class EtcdAccessTests : IDisposable
             await root.FailAsync("Auth/UserDelete", new AuthUserDeleteRequest { Name = "ann" })
         );
 
-        var text = await File.ReadAllTextAsync(audit, TestContext.Current.CancellationToken);
+        var text = LiveFile.Text(audit);
         File.Delete(audit);
         Assert.DoesNotContain(password, text, StringComparison.Ordinal);
         var lines = text.Split('\n', StringSplitOptions.RemoveEmptyEntries)

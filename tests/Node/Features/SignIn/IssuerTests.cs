@@ -143,7 +143,7 @@ public sealed class IssuerTests : SignInFixture
         await ExpectAsync(400, $"PUT /v1/issuers/shop {Definition("{'keys':{'keys':[{'d':'private-part'}]}}")}");
         await ExpectAsync(200, "DELETE /v1/issuers/shop", jwt);
 
-        var log = await File.ReadAllTextAsync(Follower.Services.Audit!.Path, Cancellation);
+        var log = LiveFile.Text(Follower.Services.Audit!.Path);
         Assert.Matches("(?s)issuer.define.*\"audience\":\"raft\".*issuer.delete", log);
         Assert.Contains("\"token\":\"shop:ada\"", log, StringComparison.Ordinal);
         Assert.DoesNotContain("private-part", log, StringComparison.Ordinal);

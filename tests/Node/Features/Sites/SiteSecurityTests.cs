@@ -151,6 +151,7 @@ public sealed class SiteSecurityTests : IDisposable
 
     private Task<TestNode> StartAsync(string site)
     {
+        Needs.Ecdsa();
         CertificateFiles.MakeAuthority(In(site), TimeSpan.FromDays(30), DateTimeOffset.UtcNow);
         CertificateFiles.MakeNode(In(site), "n1", ["127.0.0.1"], TimeSpan.FromDays(1), DateTimeOffset.UtcNow);
         File.WriteAllText(In($"{site}.admin"), Secret);

@@ -94,7 +94,7 @@ public sealed class SubscriptionAccessTests : IDisposable
             refused.Text,
             (await node.ExpectAsync(200, "GET", "/v1/subscriptions")).Text,
             (await node.ExpectAsync(200, "GET", "/v1/changes?from=1", null, "Accept: application/json")).Text,
-            await File.ReadAllTextAsync(audit.Path, TestContext.Current.CancellationToken),
+            LiveFile.Text(audit.Path),
             string.Join('\n', proposed.SelectMany(Dump)),
         ];
         Assert.All(places[2..5], place => Assert.Contains("a.example", place, StringComparison.Ordinal));

@@ -47,7 +47,8 @@ public sealed class DeadVoterTests
         await Eventually.HoldsAsync(
             "the audit log has the last step",
             () =>
-                File.ReadAllText(folder.Sub("n1/audit.jsonl"))
+                LiveFile
+                    .Text(folder.Sub("n1/audit.jsonl"))
                     .Contains($"\"step\":\"{step}\",\"member\":\"n3\"", StringComparison.Ordinal)
         );
     }

@@ -25,6 +25,7 @@ public sealed class ClientCertificateTests : IDisposable
 
     public ClientCertificateTests()
     {
+        Needs.Ecdsa();
         foreach (var authority in (string[])["nodes", "clients", "strange"])
         {
             CertificateFiles.MakeAuthority(In(authority), TimeSpan.FromDays(30), _now);

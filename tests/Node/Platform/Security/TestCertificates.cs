@@ -9,6 +9,7 @@ internal static class TestCertificates
 {
     public static NodeSecurity Of(string node)
     {
+        Needs.Ecdsa();
         var folder = Directory.CreateTempSubdirectory("raft-cert-").FullName;
         try
         {

@@ -119,6 +119,7 @@ public sealed class TokenFileTests : IDisposable
     [Fact]
     public void Authority_that_is_commented_out_is_not_trusted()
     {
+        Needs.Ecdsa();
         static string Authority(string name)
         {
             using var key = ECDsa.Create();

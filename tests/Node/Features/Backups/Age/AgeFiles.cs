@@ -19,6 +19,7 @@ internal static class AgeFiles
 
     public static async Task<byte[]> EncryptAsync(byte[] content, string recipients = PublicKey)
     {
+        Needs.ChaCha20();
         using var file = new MemoryStream();
         await using var age = new AgeWriteStream(file, AgeRecipients.Parse(recipients, "recipients"));
         foreach (var piece in content.Chunk(40_000))

@@ -15,6 +15,7 @@ public sealed class AgeKeyFileTests
     [Theory, InlineData("utf-8"), InlineData("utf-16")]
     public void Comments_order_duplicates_and_encoding_do_not_matter(string encoding)
     {
+        Needs.ChaCha20();
         using var folder = new TemporaryFolder();
         var path = Path.Combine(folder.Path, "recipients");
         var text = $"# operators\r\n\r\n  {OtherPublicKey} # safe\r\n{PublicKey}\t\r\n{PublicKey}";

@@ -55,6 +55,7 @@ public sealed class AgeStreamTests
     [Theory, InlineData(Chunk + 1), InlineData(2 * Chunk), InlineData((2 * Chunk) + 1)]
     public async Task File_without_completion_is_damaged(int length)
     {
+        Needs.ChaCha20();
         using var file = new MemoryStream();
         await using (var age = new AgeWriteStream(file, AgeRecipients.Parse(PublicKey, "recipients")))
         {
@@ -68,6 +69,7 @@ public sealed class AgeStreamTests
     [Fact]
     public async Task File_cannot_be_completed_after_a_failed_write()
     {
+        Needs.ChaCha20();
         using var full = new MemoryStream(new byte[1000]);
         await using var age = new AgeWriteStream(full, AgeRecipients.Parse(PublicKey, "recipients"));
 

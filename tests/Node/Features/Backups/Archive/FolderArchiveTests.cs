@@ -380,6 +380,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
     [Fact]
     public async Task Nothing_is_written_in_clear_when_the_recipients_are_gone()
     {
+        Needs.ChaCha20();
         await StartEncryptedAsync();
         await _node.ArchiveAsync("a", "MARKED");
         File.WriteAllText(_folder.Sub("recipients"), "");
@@ -430,6 +431,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
     [Theory, InlineData(false), InlineData(true)]
     public async Task New_recipients_begin_with_a_full_backup(bool restarts)
     {
+        Needs.ChaCha20();
         await StartEncryptedAsync();
         var before = await _node.ArchiveAsync("a");
         var full = _node.Report.Newest!;
@@ -513,6 +515,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
 
     private Task StartEncryptedAsync(string recipient = AgeFiles.PublicKey)
     {
+        Needs.ChaCha20();
         File.WriteAllText(_folder.Sub("recipients"), recipient);
         return StartAsync(Continuous with { Encryption = new(_folder.Sub("recipients"), _folder.Path) });
     }

@@ -59,6 +59,7 @@ public sealed class OtherHistoryTests : IAsyncLifetime
     [Theory, InlineData(false), InlineData(true)]
     public async Task Earlier_files_stay_when_segments_or_encryption_are_added(bool encrypts)
     {
+        Needs.ChaCha20();
         var files = await BackUpAsync(_earlier, _plain, rows: 2);
         _later.SetHistoryId(2);
         await BackUpAsync(_later, _plain, rows: 3);

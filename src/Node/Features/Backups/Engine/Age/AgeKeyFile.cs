@@ -16,14 +16,12 @@ internal static class AgeKeyFile
     /// <exception cref="AgeKeyFileException">The file can't be read, or this system lacks age's cipher.</exception>
     public static string Read(string path)
     {
-        if (!ChaCha20Poly1305.IsSupported)
-        {
-            throw new AgeKeyFileException($"{path} can't be used: this system has no ChaCha20-Poly1305");
-        }
-
         try
         {
-            return TextFile.Read(path);
+            var text = TextFile.Read(path);
+            return ChaCha20Poly1305.IsSupported
+                ? text
+                : throw new AgeKeyFileException($"{path} can't be used: this system has no ChaCha20-Poly1305");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
         {

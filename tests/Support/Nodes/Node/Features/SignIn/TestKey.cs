@@ -6,15 +6,19 @@ using System.Text.Json.Nodes;
 namespace RaftCluster.Tests.Node.Features.SignIn;
 
 /// <summary>A provider's private key. It signs without the library that the node verifies with.</summary>
-internal sealed class TestKey(string? id, string algorithm = "ES256", int rsaBits = 2048)
+internal sealed class TestKey(string? id, string algorithm, int rsaBits = 2048)
 {
     private readonly AsymmetricAlgorithm _key = algorithm switch
     {
-        "ES256" => ECDsa.Create(ECCurve.NamedCurves.nistP256),
-        "ES384" => ECDsa.Create(ECCurve.NamedCurves.nistP384),
-        "ES512" => ECDsa.Create(ECCurve.NamedCurves.nistP521),
+        "ES256" => OnCurve(ECCurve.NamedCurves.nistP256),
+        "ES384" => OnCurve(ECCurve.NamedCurves.nistP384),
+        "ES512" => OnCurve(ECCurve.NamedCurves.nistP521),
         _ => RSA.Create(rsaBits),
     };
+
+    /// <summary>A key of any kind. RSA keys are slow to generate, but Wine has no others.</summary>
+    public TestKey(string? id)
+        : this(id, Needs.IsWine ? "RS256" : "ES256") { }
 
     /// <summary>Parses JSON that may have <c>'</c> for quotes.</summary>
     public static JsonObject Json(string text) => JsonNode.Parse(text.Replace('\'', '"'))!.AsObject();
@@ -69,5 +73,11 @@ internal sealed class TestKey(string? id, string algorithm = "ES256", int rsaBit
         var padding = algorithm[0] == 'P' ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1;
         var signature = _key is RSA rsa ? rsa.SignData(bytes, hash, padding) : ((ECDsa)_key).SignData(bytes, hash);
         return $"{signed}.{Base64Url.EncodeToString(signature)}";
+    }
+
+    private static ECDsa OnCurve(ECCurve curve)
+    {
+        Needs.Ecdsa();
+        return ECDsa.Create(curve);
     }
 }
