@@ -48,6 +48,7 @@ internal sealed unsafe class RocksFolder : IDisposable
         bool readOnly
     )
     {
+        RocksApi.rocksdb_options_set_max_file_opening_threads(options, OpeningThreads(folder));
         var families = new nint[names.Count];
         var texts = new nint[names.Count];
         nint error = 0;
@@ -264,5 +265,19 @@ internal sealed unsafe class RocksFolder : IDisposable
         Array.ForEach(_families, RocksApi.rocksdb_column_family_handle_destroy);
         RocksApi.rocksdb_close(Handle);
         Directory?.Dispose();
+    }
+
+    /// <summary>By default RocksDB uses 16 threads to open each column family, even one that has no files.</summary>
+    private static int OpeningThreads(string folder)
+    {
+        try
+        {
+            return Math.Clamp(Directory.GetFiles(folder, "*.sst").Length / 8, 1, 16);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            // RocksDB reports what is wrong with the directory.
+            return 1;
+        }
     }
 }

@@ -24,8 +24,11 @@ public sealed class CertificateTests : IDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public CertificateTests() =>
+    public CertificateTests()
+    {
+        Needs.Ecdsa();
         CertificateFiles.MakeAuthority(_folder, TimeSpan.FromDays(30), _now - TimeSpan.FromDays(5));
+    }
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
