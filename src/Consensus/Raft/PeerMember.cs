@@ -33,6 +33,7 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     private RaftNode? _node;
     private volatile AppendStream? _stream;
     private volatile bool _isClosed;
+    private volatile DiskHealth _diskHealth;
 
     // The timestamp of the last contact; 0 for never.
     private long _contactAt;
@@ -136,13 +137,14 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
     public DiskHealth DiskHealth
     {
         get =>
-            field != DiskHealth.Ok && time.GetElapsedTime(Volatile.Read(ref _diskReportedAt)) < _diskReportLife
-                ? field
+            _diskHealth is not DiskHealth.Ok and var health
+            && time.GetElapsedTime(Volatile.Read(ref _diskReportedAt)) < _diskReportLife
+                ? health
                 : DiskHealth.Ok;
         set
         {
             Volatile.Write(ref _diskReportedAt, time.GetTimestamp());
-            field = value;
+            _diskHealth = value;
         }
     }
 

@@ -148,7 +148,7 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
 
         if (Interlocked.Exchange(ref _state, Woken) == Waiting)
         {
-            Volatile.Write(ref _state, Idle);
+            BecomeIdle();
             _source.SetResult(true);
         }
     }
@@ -163,9 +163,12 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
         }
 
         // It was woken since the last wait.
-        Volatile.Write(ref _state, Idle);
+        BecomeIdle();
         return ValueTask.CompletedTask;
     }
+
+    // This can overwrite a concurrent Wake. Only a full fence ensures that the reader then sees what that announced.
+    private void BecomeIdle() => Interlocked.Exchange(ref _state, Idle);
 
     void IValueTaskSource.GetResult(short token) => _source.GetResult(token);
 

@@ -131,7 +131,8 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
         {
             WarnFull();
             var slotFreed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            Volatile.Write(ref _slotFreed, slotFreed);
+            // With a full fence, either Release sees the signal or the check below sees the free slot.
+            Interlocked.Exchange(ref _slotFreed, slotFreed);
             if (TryReserve(memory))
             {
                 // A connection has left just before the signal was published, and so has not set it.

@@ -111,7 +111,8 @@ internal sealed class Watch : IDisposable
     public bool TryMarkDue() => Interlocked.Exchange(ref _isDue, 1) == 0;
 
     /// <summary>Clears that mark before the watch is read, so that a change during the read queues it again.</summary>
-    public void ClearDue() => Volatile.Write(ref _isDue, 0);
+    /// <remarks>It needs a full fence, or that read could come first.</remarks>
+    public void ClearDue() => Interlocked.Exchange(ref _isDue, 0);
 
     /// <summary>The common prefix of all keys in a range, as far as the bounds determine it.</summary>
     private static byte[] PrefixOf(KeyRange keys)

@@ -99,7 +99,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         }
 
         // Clear the flag first, so that a change during the write is stored by the next call.
-        _isChanged = false;
+        Interlocked.Exchange(ref _isChanged, false);
         long[] pairs = [.. _periods.Value.SelectMany(table => new[] { table.Key, table.Value.Earliest })];
         return local.Open().StoreMetadataAsync(MetadataKeys.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
     }

@@ -45,7 +45,12 @@ internal sealed partial class ReplicaIdentity(
     /// this node writes. A version replaces all earlier ones with the same origin. A replica that has lost rows would
     /// so replace versions that it has never seen, which is why it gets a new id.
     /// </summary>
-    public ulong Origin { get; private set; }
+    public ulong Origin
+    {
+        // A thread that sees a new origin must also see its first run, or it would report another rollback.
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
+    }
 
     /// <summary>How far this replica has written. All of that is on disk.</summary>
     public FolderMark Mark => new(Origin, _runs[^1].Id, records.LastRowWrite);
