@@ -272,7 +272,7 @@ internal sealed unsafe class RocksFolder : IDisposable
     {
         try
         {
-            return Math.Clamp(Directory.GetFiles(folder, "*.sst").Length / 8, 1, 16);
+            return Math.Clamp(System.IO.Directory.GetFiles(folder, "*.sst").Length / 8, 1, 16);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
