@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.Loader;
-using System.Text.Json.Nodes;
 
 namespace RaftCluster.Tests.Compatibility;
 
@@ -46,16 +45,8 @@ public sealed class ClientSurfaceTests
         var built = Path.Combine(project, $"bin/Release/net10.0/{Package}.dll");
         Assert.SkipUnless(File.Exists(built), "The solution is not built in Release.");
 
-        // The tests do not reference Aspire's many packages, so those are found where the project has restored them.
-        var assets = JsonNode.Parse(File.ReadAllText(Path.Combine(project, "obj/project.assets.json")))!;
-        var libraries = (
-            from folder in assets["packageFolders"]!.AsObject()
-            from library in assets["targets"]![0]!.AsObject()
-            from asset in library.Value!["runtime"]?.AsObject() ?? []
-            select Path.Combine(folder.Key, library.Key.ToLowerInvariant(), asset.Key)
-        )
-            .Where(File.Exists)
-            .ToList();
+        // The tests do not reference Aspire's many packages, so those are found beside the assembly.
+        var libraries = Directory.GetFiles(Path.GetDirectoryName(built)!, "*.dll").ToList();
         var context = new AssemblyLoadContext(Package);
         context.Resolving += (_, name) =>
             libraries.Find(path => Path.GetFileNameWithoutExtension(path) == name.Name) is { } path
