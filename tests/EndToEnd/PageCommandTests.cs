@@ -22,10 +22,31 @@ public sealed class PageCommandTests : ClusterTests
         var manual = Environment.GetEnvironmentVariable("RAFT_MANUAL") is { } root ? Page.Of(root) : Page.All;
         var pages = manual.Where(page => page.Blocks().Any(block => block.IsTyped)).ToList();
         Assert.True(pages.Count > 10, $"{pages.Count} pages");
+        await TypeAsync(pages, powerShell: null);
+    }
+
+    /// <summary>The second case imitates Windows PowerShell 5.1: arguments lose quotes, and files are UTF-16.</summary>
+    [Theory]
+    [InlineData("")]
+    [InlineData(
+        "$PSNativeCommandArgumentPassing = 'Legacy'; $OutputEncoding = [Text.Encoding]::ASCII; "
+            + "$PSDefaultParameterValues['Out-File:Encoding'] = 'Unicode'"
+    )]
+    public async Task Readme_and_tutorial_work_in_powershell(string settings)
+    {
+        var path = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator);
+        var program = OperatingSystem.IsWindows() ? "pwsh.exe" : "pwsh";
+        Assert.SkipUnless(path.Any(directory => File.Exists(Path.Combine(directory, program))), "needs pwsh");
+
+        await TypeAsync([Page.Read("README.md"), Page.Read("docs/start/tutorial.md")], settings);
+    }
+
+    private async Task TypeAsync(List<Page> pages, string? powerShell)
+    {
         var failed = new List<string>();
         foreach (var page in pages)
         {
-            await using var shell = new PageShell(Cluster);
+            await using var shell = new PageShell(Cluster, powerShell);
             var lines = page.Blocks().Where(block => block.IsTyped).SelectMany(block => block.Lines());
             foreach (var (command, comment, output) in lines)
             {

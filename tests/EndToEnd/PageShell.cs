@@ -13,19 +13,22 @@ namespace RaftCluster.Tests.EndToEnd;
 /// and their numbers stand for those of the answer, in later lines too. For other commands a comment may begin with
 /// <c>exit code 1</c>. <c>kill -9 PID</c> kills the leader.
 /// </summary>
-internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
+/// <param name="cluster">The nodes that stand for those of <c>raftctl up</c>.</param>
+/// <param name="powerShell">Settings with which PowerShell runs the commands; null for <c>sh</c>.</param>
+internal sealed partial class PageShell(TestCluster cluster, string? powerShell = null) : IAsyncDisposable
 {
     private const string KillLeader = "kill -9 PID";
 
-    private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf ", "date "];
+    private static readonly string[] _known = ["curl ", "raftctl ", "raftcluster-node ", "printf ", "echo ", "date "];
 
     private readonly Dictionary<string, string> _numbers = [];
     private readonly Dictionary<string, int> _ports = [];
     private readonly List<NodeProcess> _nodes = [];
     private readonly List<string> _assigned =
     [
-        $"raftctl() {{ dotnet '{UpRun.Raftctl().ArgumentList[0]}' \"$@\"; }}",
-        $"export RAFT_ENDPOINTS={cluster.Endpoints}",
+        powerShell is null
+            ? $"raftctl() {{ dotnet '{UpRun.Program()}' \"$@\"; }}"
+            : $"{powerShell}; Set-Alias raftctl '{Path.ChangeExtension(UpRun.Program(), null)}'",
     ];
 
     private string? _event;
@@ -68,7 +71,7 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
             return null;
         }
 
-        if (command.StartsWith("curl ", StringComparison.Ordinal))
+        if (Curl().IsMatch(command))
         {
             return await (
                 command.Contains(" -N ", StringComparison.Ordinal) ? FollowAsync(here) : CurlAsync(here, comment)
@@ -76,7 +79,9 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         }
 
         // All commands of a line must succeed, not only its last.
-        var (code, output, error) = await RunAsync($"set -e; {here}");
+        var (code, output, error) = await RunAsync(
+            $"{(powerShell is null ? "set -e" : "$ErrorActionPreference = 'Stop'")}; {here}"
+        );
         _printed = $"{output}\n{error}";
         var expected = ExitCodes().Match(comment) is { Success: true } said
             ? Number().Matches(said.Value).Select(number => int.Parse(number.Value, CultureInfo.InvariantCulture))
@@ -264,9 +269,14 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 
     private async Task<(int Code, string Output, string Error)> RunAsync(string line)
     {
+        var script = string.Join('\n', [.. _assigned, line]);
+        string[] words = powerShell is null
+            ? ["sh", "-c", script]
+            : ["pwsh", "-NoProfile", "-Command", $"{script}\nexit $LASTEXITCODE"];
         using var shell = Process.Start(
-            new ProcessStartInfo("sh", ["-c", string.Join('\n', [.. _assigned, line])])
+            new ProcessStartInfo(words[0], words[1..])
             {
+                Environment = { ["RAFT_ENDPOINTS"] = cluster.Endpoints, ["POWERSHELL_TELEMETRY_OPTOUT"] = "1" },
                 WorkingDirectory = cluster.Folder,
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
@@ -279,6 +289,9 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         await shell.WaitForExitAsync(Cancellation);
         return (shell.ExitCode, await output, await error);
     }
+
+    [GeneratedRegex(@"^(echo [^|]+\|\s+)?curl ")]
+    private static partial Regex Curl();
 
     [GeneratedRegex(@"^\w+=\S+$")]
     private static partial Regex Assignment();
@@ -310,6 +323,8 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
     private static partial Regex Revision();
 
     /// <summary>A number where a lease, a fence, a claim or a revision is named.</summary>
-    [GeneratedRegex("(?<before>watch --from |/leases/|\\$leases/|lease=|\"claim\":|Raft-Fence: \\w+;)(?<number>\\d+)")]
+    [GeneratedRegex(
+        "(?<before>watch --from |orders --to-revision |/leases/|\\$leases/|lease=|\"claim\":|Raft-Fence: \\w+;)(?<number>\\d+)"
+    )]
     private static partial Regex Id();
 }

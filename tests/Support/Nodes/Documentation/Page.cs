@@ -65,9 +65,13 @@ internal sealed record ShellBlock(string Page, string Mark, string Code)
     /// <summary>Each command, the comment behind it, and the lines with <c>#&gt;</c> below it.</summary>
     public IEnumerable<(string Command, string Comment, string[] Output)> Lines() =>
         from line in Code.Replace("\\\n", " ", StringComparison.Ordinal)
+            // A command also continues after a pipe, and after a comma in its JSON.
+            .Replace(" |\n ", " |\r ", StringComparison.Ordinal)
+            .Replace("],\n ", "],\r ", StringComparison.Ordinal)
+            .Replace("},\n ", "},\r ", StringComparison.Ordinal)
             .Replace("\n#> ", "\0", StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
-        let shown = line.Split('\0')
+        let shown = line.Replace('\r', '\n').Split('\0')
         let parts = shown[0].Split(" # ", 2)
         select (parts[0].Trim(), parts.Length > 1 ? parts[1].Trim() : "", shown[1..]);
 
