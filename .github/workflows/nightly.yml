@@ -37,6 +37,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: |
+          micromamba create --yes --prefix /opt/pwsh --override-channels --channel conda-forge powershell=7.6.6
+          ln -s /opt/pwsh/powershell/pwsh /usr/local/bin/
       - run: ${{ matrix.command }}
       - if: failure()
         uses: actions/upload-artifact@v4

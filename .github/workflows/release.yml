@@ -13,7 +13,7 @@ jobs:
 
   pack:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     # Programs that are linked on Debian 12 need only glibc 2.34.
     container:
       image: node:20-bookworm
