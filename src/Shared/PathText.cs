@@ -52,6 +52,17 @@ internal static class PathText
         };
     }
 
+    /// <summary>Quotes a path, where necessary, for a command that the user can paste into a shell.</summary>
+    public static string Quote(string path) =>
+        path.All(letter =>
+            char.IsLetterOrDigit(letter)
+            || letter == Path.DirectorySeparatorChar
+            || letter is '/' or '.' or '-' or '_' or ':' or '+'
+        )
+            ? path
+        : OperatingSystem.IsWindows() ? $"\"{Path.TrimEndingDirectorySeparator(path)}\""
+        : $"'{path.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+
     /// <summary>Escapes invisible characters for a message, such as <c>\r</c> for a carriage return.</summary>
     public static string Escape(string path) =>
         string.Concat(

@@ -54,6 +54,12 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         return new PemFile(certificates, unreadable);
     }
 
+    /// <summary>Makes a key from a PEM file usable for TLS. Windows can't use one that exists only in memory.</summary>
+    public static X509Certificate2 ForTls(X509Certificate2 withKey) =>
+        OperatingSystem.IsWindows()
+            ? X509CertificateLoader.LoadPkcs12(withKey.Export(X509ContentType.Pkcs12), password: null)
+            : withKey;
+
     /// <summary>Normalizes a PEM file for .NET's own methods: each block starts on a new line.</summary>
     public static string TextOf(ReadOnlySpan<byte> content) =>
         AsciiOf(content).Replace(Begin, '\n' + Begin, StringComparison.Ordinal);

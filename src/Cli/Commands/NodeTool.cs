@@ -27,7 +27,7 @@ internal static class NodeTool
 
             // Hold the output back until the progress line is gone.
             start.RedirectStandardOutput = start.RedirectStandardError = progress is not null && terminal.IsInteractive;
-            using var process = Process.Start(start)!;
+            using var process = ChildProcess.StartWithUtf8(start);
             try
             {
                 if (start.RedirectStandardOutput)

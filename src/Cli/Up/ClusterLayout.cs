@@ -112,7 +112,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         // Write and then rename, because a partial file would make the folder unusable.
         var temporary = file + ".new";
         File.WriteAllBytes(temporary, JsonSerializer.SerializeToUtf8Bytes(content, CliJson.Default.LayoutFile));
-        File.Move(temporary, file, overwrite: true);
+        DirectoryEntries.Move(temporary, file, overwrite: true);
     }
 
     private static ClusterLayout New(string folder, LayoutOptions options)

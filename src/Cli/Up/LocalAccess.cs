@@ -49,13 +49,7 @@ internal sealed class LocalAccess
         {
             if (!File.Exists(path))
             {
-                var creation = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-                if (!OperatingSystem.IsWindows())
-                {
-                    creation.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-                }
-
-                using var file = new FileStream(path, creation);
+                using var file = PrivateFolder.CreateFile(path, FileMode.CreateNew);
                 file.Write(Encoding.ASCII.GetBytes($"{RandomNumberGenerator.GetHexString(64, lowercase: true)}\n"));
             }
 

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Cli.Up;
 
 /// <summary>A node's log file: appended to across restarts, with one old file kept when it has grown large.</summary>
@@ -9,7 +11,7 @@ internal static class NodeLog
     {
         if (File.Exists(path) && new FileInfo(path).Length > Large)
         {
-            File.Move(path, path + ".old", overwrite: true);
+            DirectoryEntries.Move(path, path + ".old", overwrite: true);
         }
 
         // Unbuffered, so that each line can be read at once.

@@ -50,7 +50,7 @@ internal sealed class NodeProcess : IDisposable
         {
             PrivateFolder.Create(node.Data);
             log = NodeLog.Open(node.Log);
-            return new NodeProcess(Process.Start(program.Start(layout, node, logLevel))!, log, time);
+            return new NodeProcess(ChildProcess.StartWithUtf8(program.Start(layout, node, logLevel)), log, time);
         }
         catch (Exception failed) when (failed is Win32Exception or IOException or UnauthorizedAccessException)
         {

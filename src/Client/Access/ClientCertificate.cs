@@ -31,11 +31,7 @@ internal sealed class ClientCertificate(string certificate, string key)
     {
         try
         {
-            var read = X509Certificate2.CreateFromPem(TextFile.Read(certificate), TextFile.Read(key));
-            // Windows can't use an in-memory key for TLS.
-            return OperatingSystem.IsWindows()
-                ? X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), password: null)
-                : read;
+            return PemFile.ForTls(X509Certificate2.CreateFromPem(TextFile.Read(certificate), TextFile.Read(key)));
         }
         catch (CryptographicException unfit)
         {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Text;
 
 namespace RaftCluster.Testing;
 
@@ -37,6 +38,8 @@ public sealed class TestClusterNode
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
+            StandardOutputEncoding = Encoding.UTF8,
+            StandardErrorEncoding = Encoding.UTF8,
             CreateNoWindow = true,
         };
         // A node reads options from RAFT_ variables, and those of this machine may be meant for another cluster.

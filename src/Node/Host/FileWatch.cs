@@ -109,7 +109,7 @@ internal sealed partial class FileWatch : IAsyncDisposable
 
     private void Check(ILoggedStore[] stores)
     {
-        ExitIf(_data.Pinned.State != PathState.Same, _data.Path);
+        ExitIf(_data.IsDisplaced, _data.Path);
         foreach (var store in stores)
         {
             ExitIf(store.AreRowsDisplaced, store.RowsPath);

@@ -8,6 +8,7 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Logging;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;
@@ -95,6 +96,13 @@ internal static partial class NodeProcess
             NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security, options.JoinTokenFile)
             ?? ScheduledBackups.OpenStore(options, time, log, out backupStore)
             ?? DataFolder.Open(options.Data, out folder);
+
+        // Wait also after a failure: a process that exits while the library loads may crash, and lose its exit code.
+        if (await loading is { } missing)
+        {
+            fault ??= new StartFault(ExitCode.Internal, missing);
+        }
+
         options = options with { Security = security };
         using (backupStore)
         using (folder)
@@ -125,8 +133,6 @@ internal static partial class NodeProcess
             }
         }
 
-        // A process that ends while RocksDB's library is still loading may crash, and lose its exit code.
-        await loading;
         if (options.Replica && fault?.Code == ExitCode.Removed)
         {
             LogJoinsAgain(log, options.Node);
@@ -234,10 +240,12 @@ internal static partial class NodeProcess
     {
         if (folder.IsOpenToOthers)
         {
+            var remedy = OperatingSystem.IsWindows()
+                ? "restrict it with icacls"
+                : $"run 'chmod o= {PathText.Quote(folder.Path)}'";
             LogOption(
                 log,
-                $"every user of this machine can access {folder.Path}, which contains all rows: run 'chmod o= "
-                    + $"{folder.Path}' as its owner"
+                $"every user of this machine can access {folder.Path}, which contains all rows: {remedy} as its owner"
             );
         }
     }

@@ -6,6 +6,7 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.Node.Tools.Offline;
+using RaftCluster.StateMachine.Storage;
 
 #if CHAOS
 // Only in the build for chaos tests: switch on a deliberate bug (a mutant), which the tests must detect.
@@ -17,6 +18,8 @@ RaftCluster.StateMachine.Mutant.Begin(
 
 // Set the umask before any command creates a file, so that other users can't read the rows.
 FileCreation.DenyOthers();
+ConsoleEncoding.UseUtf8();
+args = Array.ConvertAll(args, PinnedDirectory.WithoutLiteralPrefix);
 if (args is ["log", ..])
 {
     return LogCommand.Run(args.AsSpan(1), Console.OpenStandardOutput(), Console.Error, StandardOutput.IsClosed);

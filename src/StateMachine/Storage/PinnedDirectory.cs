@@ -28,7 +28,7 @@ public sealed partial class PinnedDirectory : IDisposable
     /// <exception cref="IOException">The directory can't be opened.</exception>
     public PinnedDirectory(string source)
     {
-        Path = Source = source;
+        Path = Source = WithoutLiteralPrefix(source);
         Name = Describe(source);
         if (OperatingSystem.IsLinux() && Directory.Exists(Prefix))
         {
@@ -99,6 +99,14 @@ public sealed partial class PinnedDirectory : IDisposable
             _handle.Dispose();
         }
     }
+
+    /// <summary>RocksDB joins paths with a slash, which Windows rejects after the prefix <c>\\?\</c>.</summary>
+    public static string WithoutLiteralPrefix(string path) =>
+        OperatingSystem.IsWindows()
+            ? path.Replace(@"\\?\UNC\", @"\\", StringComparison.OrdinalIgnoreCase)
+                .Replace(@"\\?\Volume", @"\\.\Volume", StringComparison.OrdinalIgnoreCase)
+                .Replace(@"\\?\", "", StringComparison.Ordinal)
+            : path;
 
     private SafeFileHandle OpenSource() => new(Checked(Open(Source, CloseOnExec)), ownsHandle: true);
 

@@ -105,7 +105,8 @@ public sealed partial class RowStore : IStateMachine
     /// <summary>
     /// Loads RocksDB's library on another thread, which spares the first <see cref="Open"/> some milliseconds.
     /// </summary>
-    public static Task LoadAheadAsync() => Task.Run(RocksLibrary.Load);
+    /// <returns>Why it can't be loaded; null if it was.</returns>
+    public static Task<string?> LoadAheadAsync() => Task.Run(RocksLibrary.Load);
 
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>

@@ -81,7 +81,7 @@ internal sealed class SpaceLimit
     {
         try
         {
-            return new DriveInfo(OperatingSystem.IsWindows() ? Path.GetPathRoot(folder)! : folder).AvailableFreeSpace;
+            return VolumeSize.Of(folder).Free;
         }
         catch (IOException)
         {

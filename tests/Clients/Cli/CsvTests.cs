@@ -314,6 +314,7 @@ public sealed class CsvTests : IAsyncLifetime
     {
         var prompt = await RunAsync($"import {FileOf(csv)} --table t --create {options}", ExitCodes.Usage);
 
+        why = OperatingSystem.IsWindows() ? why.Replace("Europe/Oslo", "W. Europe", StringComparison.Ordinal) : why;
         Assert.Contains(why, prompt.Error, StringComparison.Ordinal);
         Assert.Equal(404, (await _node.GetAsync("/v1/tables/t")).Status);
     }
@@ -394,6 +395,11 @@ public sealed class CsvTests : IAsyncLifetime
 
     private async Task<Prompt> RunAsync(string words, int exitCode = ExitCodes.Ok)
     {
+        if (words.Contains("--time-zone Europe/", StringComparison.Ordinal))
+        {
+            Needs.NoWine("ICU, which translates the names of time zones");
+        }
+
         var prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri };
         var actual = await prompt.RunAsync(words.Split(' ', StringSplitOptions.RemoveEmptyEntries));
         Assert.True(actual == exitCode, $"{words}: {actual} {prompt.Error}");

@@ -175,7 +175,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
                 File.Copy(made, kept, overwrite: true);
             }
 
-            File.Move(made, Path.Combine(files, $"node{Path.GetExtension(made)}"), overwrite: true);
+            DirectoryEntries.Move(made, Path.Combine(files, $"node{Path.GetExtension(made)}"), overwrite: true);
         }
     }
 }

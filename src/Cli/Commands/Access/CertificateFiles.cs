@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -61,12 +62,12 @@ internal static class CertificateFiles
             RemoveNext();
             var both = MakeAuthority(next, validity, now)[0];
             File.AppendAllText(both, File.ReadAllText(Path.Combine(folder, certificate)));
-            File.Move(both, Path.Combine(folder, certificate), overwrite: true);
+            DirectoryEntries.Move(both, Path.Combine(folder, certificate), overwrite: true);
         }
 
         if (File.Exists(Path.Combine(next, key)))
         {
-            File.Move(Path.Combine(next, key), Path.Combine(folder, key), overwrite: true);
+            DirectoryEntries.Move(Path.Combine(next, key), Path.Combine(folder, key), overwrite: true);
         }
 
         RemoveNext();
@@ -254,13 +255,7 @@ internal static class CertificateFiles
         }
 
         // Write the key first, because a certificate without its key is useless.
-        var ownerOnly = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            ownerOnly.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        using (var writer = new StreamWriter(keyFile, ownerOnly))
+        using (var writer = new StreamWriter(PrivateFolder.CreateFile(keyFile, FileMode.CreateNew)))
         {
             writer.WriteLine(key.ExportPkcs8PrivateKeyPem());
         }

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.CommandLine;
 using System.ComponentModel;
-using System.Diagnostics;
 using System.Globalization;
 using RaftCluster.Cli.Up;
 using RaftCluster.Client;
@@ -57,7 +56,7 @@ internal static class BackupLoad
     {
         var start = NodeProgram.Find().Start(["backup", "rows", .. arguments]);
         start.RedirectStandardOutput = start.RedirectStandardError = true;
-        using var process = Process.Start(start)!;
+        using var process = ChildProcess.StartWithUtf8(start);
         var progress = new ProgressLine(context.Terminal);
         try
         {

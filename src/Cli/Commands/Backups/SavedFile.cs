@@ -30,18 +30,7 @@ internal sealed class SavedFile : IAsyncDisposable
     internal static SavedFile Begin(string path)
     {
         path = Path.GetFullPath(path);
-        var options = new FileStreamOptions
-        {
-            Mode = FileMode.Create,
-            Access = FileAccess.Write,
-            Share = FileShare.None,
-        };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite; // All rows are in it.
-        }
-
-        return new SavedFile(path, new FileStream(path + Unfinished, options));
+        return new SavedFile(path, PrivateFolder.CreateFile(path + Unfinished, FileMode.Create));
     }
 
     /// <summary>Discards what was written.</summary>
@@ -58,9 +47,10 @@ internal sealed class SavedFile : IAsyncDisposable
         await _stream.FlushAsync();
         FileSync.Sync(_stream.SafeFileHandle, _path);
         await _stream.DisposeAsync();
-        File.Move(_path + Unfinished, _path, overwrites);
+        DirectoryEntries.Move(_path + Unfinished, _path, overwrites);
         _isSaved = true;
-        Posix.SyncFolder(Path.GetDirectoryName(_path)!);
+        var directory = Path.GetDirectoryName(_path)!;
+        FileSync.ThrowOn(DirectoryEntries.TrySync(directory), directory);
     }
 
     /// <summary>Closes the temporary file, and deletes it unless it was saved.</summary>

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Text.Json;
 using RaftCluster.Client;
 
@@ -66,19 +64,13 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
 
     private async Task<(int Code, string Output)> RunAsync(RowConflict row, CancellationToken stop)
     {
-        string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", program] : ["/bin/sh", "-c", program];
-        var start = new ProcessStartInfo(shell[0], shell[1..])
-        {
-            UseShellExecute = false,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-        };
+        var start = ChildProcess.InShell(program);
+        start.RedirectStandardInput = start.RedirectStandardOutput = true;
         start.Environment["RAFT_TABLE"] = table;
         start.Environment["RAFT_KEY"] = row.Key;
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
         // PreserveIn passes on the environment variables that are not UTF-8, which .NET would corrupt.
-        using var process =
-            Process.Start(InheritedBytes.PreserveIn(start)) ?? throw new Win32Exception("no process was started");
+        using var process = ChildProcess.StartWithUtf8(InheritedBytes.PreserveIn(start));
         try
         {
             // Start reading before writing, or both processes could block on full pipes.

@@ -66,6 +66,7 @@ internal static class HeldRun
         var mark = Guid.NewGuid().ToString("N");
         await using var watchdog = new Watchdog(context.Terminal, grace, options.GraceOfOrphan(context.Parsed), mark);
         await watchdog.ArmAsync(hold.TimeLeft);
+        var job = WindowsJob.Arm(context.Terminal);
         using var process = Process.Start(StartInfoOf(context, hold, mark, options.Command(context.Parsed)))!;
         // Always wait for the command to exit. Signals are forwarded, and the command decides what they mean.
         var exited = process.WaitForExitAsync(CancellationToken.None);
@@ -88,6 +89,7 @@ internal static class HeldRun
             await watchdog.DisposeAsync();
             if (!watchdog.HasFired)
             {
+                job?.Disarm();
                 await reported;
                 return process.ExitCode;
             }

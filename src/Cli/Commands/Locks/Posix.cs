@@ -1,12 +1,9 @@
 using System.Runtime.InteropServices;
-using Microsoft.Win32.SafeHandles;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// POSIX calls that .NET lacks: signalling other processes, checking the terminal's foreground group, and syncing
-/// folders.
+/// POSIX calls that .NET lacks: signalling other processes, and checking the terminal's foreground group.
 /// </summary>
 internal static partial class Posix
 {
@@ -68,25 +65,6 @@ internal static partial class Posix
         var foreground = ForegroundGroup(terminal) == OwnGroup();
         _ = Close(terminal);
         return foreground;
-    }
-
-    /// <summary>Syncs a folder's entries to disk.</summary>
-    /// <exception cref="IOException">The disk failed.</exception>
-    internal static void SyncFolder(string folder)
-    {
-        if (OperatingSystem.IsWindows())
-        {
-            return;
-        }
-
-        var opened = Open(folder, O_RDONLY);
-        if (opened < 0)
-        {
-            throw new IOException($"can't fsync the directory {folder}: {Marshal.GetLastPInvokeErrorMessage()}");
-        }
-
-        using var handle = new SafeFileHandle(opened, ownsHandle: true);
-        FileSync.Sync(handle, folder);
     }
 
     [LibraryImport("libc", EntryPoint = "kill")]

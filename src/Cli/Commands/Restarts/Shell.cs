@@ -12,15 +12,9 @@ internal static class Shell
         command = command
             .Replace("{node}", member.Id, StringComparison.Ordinal)
             .Replace("{host}", member.Url!.Host, StringComparison.Ordinal);
-        string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", command] : ["/bin/sh", "-c", command];
-        using var process = Process.Start(
-            new ProcessStartInfo(shell[0], shell[1..])
-            {
-                UseShellExecute = false,
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            }
-        )!;
+        var start = ChildProcess.InShell(command);
+        start.RedirectStandardOutput = start.RedirectStandardError = true;
+        using var process = Process.Start(start)!;
         var lastLines = await Task.WhenAll(
             RelayAsync(context, process.StandardError),
             RelayAsync(context, process.StandardOutput)

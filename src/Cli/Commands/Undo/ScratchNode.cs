@@ -34,7 +34,18 @@ internal static class ScratchNode
     )
     {
         var folder = Path.GetFullPath(Path.Combine(parent ?? Path.GetTempPath(), $"raftctl-undo-{Guid.NewGuid():n}"));
-        Directory.CreateDirectory(folder);
+        try
+        {
+            Directory.CreateDirectory(folder);
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            throw new IOException(
+                $"{failed.Message.TrimEnd('.')}. Choose a writable directory with --scratch.",
+                failed
+            );
+        }
+
         try
         {
             PrivateFolder.RestrictToOwner(folder);
@@ -155,7 +166,7 @@ internal static class ScratchNode
 
     private static async Task<T> WhileRunningAsync<T>(ProcessStartInfo start, Func<Process, Task<T>> work)
     {
-        using var process = Process.Start(start)!;
+        using var process = ChildProcess.StartWithUtf8(start);
         try
         {
             return await work(process);

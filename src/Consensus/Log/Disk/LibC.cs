@@ -30,5 +30,5 @@ internal static partial class LibC
     public static partial int PosixFAllocate(SafeFileHandle file, long offset, long length);
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial int Open(string path, int flags);
+    private static partial int Open(string path, int flags);
 }

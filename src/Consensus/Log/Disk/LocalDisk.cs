@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-using Microsoft.Win32.SafeHandles;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 
@@ -33,7 +31,7 @@ internal sealed class LocalDisk : IDisk
             {
                 if (Directory.Exists(folder))
                 {
-                    Directory.Delete(folder, recursive: true);
+                    DirectoryEntries.RetryWhileInUse(() => Directory.Delete(folder, recursive: true));
                 }
             }
         );
@@ -74,27 +72,16 @@ internal sealed class LocalDisk : IDisk
         return new LocalFile(path, Guard("opening", path, () => File.OpenHandle(path, mode, access, sharing)));
     }
 
-    public void Rename(string from, string to) => Guard("renaming", from, () => File.Move(from, to, overwrite: true));
+    public void Rename(string from, string to) =>
+        Guard("renaming", from, () => DirectoryEntries.Move(from, to, overwrite: true));
 
-    public void Delete(string path) => Guard("deleting", path, () => File.Delete(path));
+    public void Delete(string path) =>
+        Guard("deleting", path, () => DirectoryEntries.RetryWhileInUse(() => File.Delete(path)));
 
     /// <summary>Makes the names in a folder durable: those of files that were created, renamed or deleted.</summary>
     public void SyncFolder(string folder)
     {
-        if (OperatingSystem.IsWindows())
-        {
-            return; // NTFS journals names itself, and gives no handle of a folder to flush.
-        }
-
-        // .NET can't open a folder, so call libc. The flags 0 are O_RDONLY.
-        var handle = LibC.Open(folder, flags: 0);
-        if (handle < 0)
-        {
-            throw DiskException.FromErrno("opening", folder, offset: null, Marshal.GetLastPInvokeError());
-        }
-
-        using var opened = new SafeFileHandle(handle, ownsHandle: true);
-        var error = FileSync.TrySync(opened, dataOnly: false);
+        var error = Guard("sync", folder, () => DirectoryEntries.TrySync(folder));
         if (error != 0)
         {
             throw DiskException.FromErrno("sync", folder, offset: null, error);

@@ -126,7 +126,7 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
             var from = number == 0 ? path : RotatedPath(number);
             if (File.Exists(from))
             {
-                File.Move(from, RotatedPath(number + 1), overwrite: true);
+                DirectoryEntries.Move(from, RotatedPath(number + 1), overwrite: true);
             }
         }
 

@@ -32,7 +32,10 @@ internal sealed class ListeningSocket(TimeProvider time)
     public async Task CloseAsync(CancellationToken cancellation)
     {
         using var socket = _socket!;
-        var mayHaveBacklog = OperatingSystem.IsLinux() && TryIgnoreHandshakes(socket);
+
+        // Without the filter, the best moment is one at which the backlog is empty.
+        var mayHaveBacklog =
+            (OperatingSystem.IsLinux() && TryIgnoreHandshakes(socket)) || socket.Poll(0, SelectMode.SelectRead);
         for (var pauses = 0; mayHaveBacklog && pauses < MaxPauses; pauses++)
         {
             await Task.Delay(_pause, time, cancellation);

@@ -20,6 +20,7 @@ public sealed class DataFolder : IDisposable
     internal const string IdentityName = "identity.json";
 
     private readonly FileStream _lock;
+    private readonly bool _watchesLock;
 
     private NodeIdentity? _identity;
 
@@ -30,6 +31,7 @@ public sealed class DataFolder : IDisposable
     {
         Pinned = pinned;
         _lock = lockFile;
+        _watchesLock = !OperatingSystem.IsLinux() && !HasLostLock();
         _identity = identity;
         WasLeftOpen = File.Exists(PathOf(PidFileName));
     }
@@ -45,6 +47,11 @@ public sealed class DataFolder : IDisposable
     /// file stays as the mark of that crash.
     /// </summary>
     internal bool WasLeftOpen { get; set; }
+
+    /// <summary>
+    /// Whether its path leads elsewhere now. Outside Linux, the sign is that no locked file is there any more.
+    /// </summary>
+    internal bool IsDisplaced => Pinned.State != PathState.Same || (_watchesLock && HasLostLock());
 
     /// <summary>Whether no node has claimed it yet.</summary>
     public bool IsNew => _identity is null;
@@ -213,6 +220,19 @@ public sealed class DataFolder : IDisposable
 
     private string PathOf(string file) => System.IO.Path.Combine(Pinned.Path, file);
 
+    private bool HasLostLock()
+    {
+        try
+        {
+            File.OpenHandle(PathOf(LockName)).Dispose();
+            return true;
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            return failed is FileNotFoundException;
+        }
+    }
+
     /// <summary>Creates the folder if necessary, and restricts it to its owner.</summary>
     /// <returns>Whether restricting it has failed, so that other users can still enter it.</returns>
     private static bool CreateAndRestrict(string path)
@@ -222,8 +242,7 @@ public sealed class DataFolder : IDisposable
         Consensus.Log.Disk.LocalDisk.Instance.CreateFolder(path);
         if (!existed)
         {
-            PrivateFolder.RestrictToOwner(path);
-            return false;
+            PrivateFolder.TryRestrictToOwner(path);
         }
 
         // A folder with other content may be shared with other programs, so its permissions stay.

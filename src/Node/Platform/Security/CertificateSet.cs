@@ -41,12 +41,7 @@ internal sealed record CertificateSet(
             );
         }
 
-        if (OperatingSystem.IsWindows())
-        {
-            // Windows can't use a key for TLS that exists only in this process's memory.
-            certificate = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), password: null);
-        }
-
+        certificate = PemFile.ForTls(certificate);
         return new CertificateSet(
             certificate,
             SslStreamCertificateContext.Create(certificate, chain, offline: true),

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Storage;
+
 namespace RaftCluster.Node.Platform.Space;
 
 /// <summary>Reports the size and free space of the disk that a folder is on.</summary>
@@ -16,8 +18,9 @@ public readonly record struct VolumeSpace(long Total, long Free);
 /// <summary>The disk that a folder of this machine is on.</summary>
 public sealed class FolderVolume(string folder) : IVolume
 {
-    // On Unix the folder itself is queried, so that a project quota applies too. On Windows its drive is.
-    private readonly DriveInfo _drive = new(OperatingSystem.IsWindows() ? Path.GetPathRoot(folder)! : folder);
-
-    public VolumeSpace Read() => new(_drive.TotalSize, _drive.AvailableFreeSpace);
+    public VolumeSpace Read()
+    {
+        var (total, free) = VolumeSize.Of(folder);
+        return new VolumeSpace(total, free);
+    }
 }

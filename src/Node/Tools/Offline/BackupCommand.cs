@@ -122,6 +122,11 @@ internal static partial class BackupCommand
             code = LogFaults.CodeOf(failed);
             message = failed.Message;
         }
+        catch (DllNotFoundException missing)
+        {
+            code = ExitCode.Internal;
+            message = missing.Message;
+        }
         catch (FileNotFoundException missing)
         {
             code = ExitCode.DataFolder;
@@ -202,7 +207,7 @@ internal static partial class BackupCommand
         {
             // Only the last of the named files is read.
             await using var rows = Console.OpenStandardOutput();
-            BackupRows.Print((await location.NamedFilesAsync())[^1], rows);
+            BackupRows.Print((await location.NamedFilesAsync())[^1], rows, error);
             return ExitCode.Ok;
         }
 

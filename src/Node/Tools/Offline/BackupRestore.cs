@@ -12,6 +12,7 @@ using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -200,7 +201,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var leaderlessRows = Path.Combine(rowsFolder, ReplicasFile.Name);
         if (File.Exists(leaderlessRows))
         {
-            File.Move(leaderlessRows, Path.Combine(dataFolder, ReplicasFile.Restored));
+            DirectoryEntries.Move(leaderlessRows, Path.Combine(dataFolder, ReplicasFile.Restored));
             LocalDisk.Instance.SyncFolder(dataFolder);
         }
     }

@@ -2,6 +2,7 @@ using System.Globalization;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -251,7 +252,7 @@ internal static class RecoverCommand
             output.WriteLine("In leaderless tables, a deleted row reappears if only the lost disks had its delete.");
         }
 
-        output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {folder.Path}");
+        output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {PathText.Quote(folder.Path)}");
         output.WriteLine(RestoreReport.HowToAddNodes);
         if (recovery.Site is { } site)
         {

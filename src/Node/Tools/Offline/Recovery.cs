@@ -9,6 +9,7 @@ using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -295,7 +296,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     private static string KeepRows(SurvivingFolder chosen, RecoveryTrial trial)
     {
         var name = StoreFolders.NextRowsName(LocalDisk.Instance, chosen.Path, chosen.Pointer!);
-        Directory.Move(trial.Rows, Path.Combine(chosen.Path, name));
+        DirectoryEntries.RetryWhileInUse(() => Directory.Move(trial.Rows, Path.Combine(chosen.Path, name)));
         LocalDisk.Instance.SyncFolder(chosen.Path);
         return name;
     }

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -41,13 +42,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             );
         }
 
-        if (chain.Backups[^1] is { Header.IncompleteTables: { IsDefault: false } incomplete } local)
-        {
-            error.WriteLine(
-                $"raftcluster-node: {local.Input.Name} is a local backup, so rows may be missing"
-                    + (incomplete.IsEmpty ? "" : $": it reached too few replicas of {string.Join(", ", incomplete)}")
-            );
-        }
+        BackupRows.WarnIfLocal(chain.Backups[^1].Input, chain.Backups[^1].Header, error);
 
         // These are the placed tables whose rows were left out.
         foreach (var table in restored.PostponedTables)
@@ -128,8 +123,8 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         );
         output.WriteLine("cursors of the cluster that was backed up are rejected there");
         output.WriteLine(
-            $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} "
-                + $"--peer {identity.Peer}"
+            $"start it   {Product.Command} --node {identity.Node} --data {PathText.Quote(data)} "
+                + $"--http {identity.Http} --peer {identity.Peer}"
         );
         output.WriteLine(HowToAddNodes);
         output.WriteLine(

@@ -1,11 +1,14 @@
 using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Age;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Features.Backups.S3;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -50,6 +53,19 @@ internal static class VerifiedBackup
         // Restore the chain into a temporary folder, which is removed on disposal, and read all of its rows (a survey).
         var folder = Path.Combine(scratch ?? Path.GetTempPath(), $"raftcluster-verify-{Guid.NewGuid():n}");
         using var unfinished = new UnfinishedFolder(folder, existed: false);
+        try
+        {
+            LocalDisk.Instance.CreateFolder(folder);
+            PrivateFolder.TryRestrictToOwner(folder);
+        }
+        catch (DiskException failed)
+        {
+            throw new BackupException(
+                $"{failed.Message.TrimEnd('.')}. Choose a writable directory with --scratch",
+                LogFaults.CodeOf(failed)
+            );
+        }
+
         // After each file, the chain compares that file's position and state hash with the restored store's.
         var position = chain.Assemble(folder);
         var survey = StoreSurvey.Of(folder);

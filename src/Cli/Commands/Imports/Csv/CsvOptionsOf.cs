@@ -194,8 +194,5 @@ internal sealed class CsvOptionsOf
             out var time
         )
             ? TimeZoneInfo.CreateCustomTimeZone(name, time.Offset, name, name)
-        : TimeZoneInfo.TryFindSystemTimeZoneById(name, out var zone) ? zone
-        : throw new ArgumentException(
-            $"Unknown time zone '{name}': --time-zone takes a value such as UTC, +01:00 or Europe/Oslo."
-        );
+            : NamedTimeZone.Find(name);
 }

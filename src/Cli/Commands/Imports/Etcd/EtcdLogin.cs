@@ -101,7 +101,7 @@ internal sealed record EtcdLogin
             var chain = new X509Certificate2Collection();
             chain.ImportFromPem(text);
             var client = X509Certificate2.CreateFromPem(text, PemFile.TextOf(TextFile.ReadBytes(keyFile ?? file)));
-            return SslStreamCertificateContext.Create(client, chain, offline: true);
+            return SslStreamCertificateContext.Create(PemFile.ForTls(client), chain, offline: true);
         }
         catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
         {

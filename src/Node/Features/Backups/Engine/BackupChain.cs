@@ -330,7 +330,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         if (mayEndAfterTarget && File.Exists(leaderlessRows))
         {
             // Which case applies is known only after the replay, so set the previous backup's file aside.
-            File.Move(leaderlessRows, earlierRows, overwrite: true);
+            DirectoryEntries.Move(leaderlessRows, earlierRows, overwrite: true);
         }
 
         reader.OpenLeaderlessTarget = file => CreateFile(folder, file, FileMode.Create);
@@ -375,7 +375,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         File.Delete(leaderlessRows);
         if (File.Exists(earlierRows))
         {
-            File.Move(earlierRows, leaderlessRows);
+            DirectoryEntries.Move(earlierRows, leaderlessRows);
         }
 
         Backups.RemoveAt(Backups.Count - 1);

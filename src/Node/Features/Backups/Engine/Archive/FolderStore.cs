@@ -111,7 +111,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         {
             // Backups contain all rows, so a new folder is private. An existing one keeps its permissions, because
             // another user may fetch the backups.
-            PrivateFolder.RestrictToOwner(folder);
+            PrivateFolder.TryRestrictToOwner(folder);
         }
 
         string[] folders = [folder, Path.Combine(folder, owner.History)];

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Routing;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -83,7 +84,7 @@ internal sealed partial class LocalReplicaManager
     public string SetAside(string folder)
     {
         var name = $"{LocalReplica.FolderName}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
-        Directory.Move(folder, Path.Combine(options.Data, name));
+        DirectoryEntries.RetryWhileInUse(() => Directory.Move(folder, Path.Combine(options.Data, name)));
         return PinnedDirectory.Describe(Path.Combine(options.Data, name));
     }
 
