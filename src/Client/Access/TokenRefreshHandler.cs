@@ -30,7 +30,10 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         var token = await tokens.GetAsync(null, cancellationToken);
         var response = await SendWithAsync(request, token, cancellationToken);
         var mayHaveNewClaims = response.StatusCode is HttpStatusCode.Forbidden && tokens.Renewal is not null;
-        if (response.StatusCode is not HttpStatusCode.Unauthorized && !mayHaveNewClaims)
+        if (
+            (response.StatusCode is not HttpStatusCode.Unauthorized && !mayHaveNewClaims)
+            || IsOfOtherUser(request, token)
+        )
         {
             return response;
         }
@@ -58,12 +61,20 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         return await SendWithAsync(request, reloaded, cancellationToken);
     }
 
+    private static bool IsOfOtherUser(HttpRequestMessage request, string? token) =>
+        request.Options.TryGetValue(SignInPeriod.Key, out var signIn) && !signIn.Allows(token);
+
     private Task<HttpResponseMessage> SendWithAsync(
         HttpRequestMessage request,
         string? token,
         CancellationToken cancellation
     )
     {
+        if (IsOfOtherUser(request, token))
+        {
+            return Task.FromResult(SignInPeriod.Rejection());
+        }
+
         _ = request.Headers.Remove("Authorization");
         // OrNone returns null for a blank token, and throws for characters that a header can't carry.
         if (HeaderText.OrNone(token, "The token") is { } validToken)

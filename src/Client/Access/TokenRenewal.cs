@@ -29,6 +29,9 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     private readonly Lock _gate = new();
     private volatile Cached? _cached;
     private Renewal? _last;
+    private volatile SignInPeriod _signIn = new();
+
+    internal SignInPeriod SignIn => _signIn;
 
     /// <summary>Returns the current token.</summary>
     /// <param name="rejected">A token that a node has just rejected.</param>
@@ -86,7 +89,9 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     {
         lock (_gate)
         {
+            _signIn.End(_cached?.Token);
             (_cached, _last) = (null, null);
+            _signIn = new();
         }
     }
 

@@ -246,6 +246,11 @@ internal sealed class AttemptSender(
         var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
         var request = Requests.Message(call.Credentials ?? options, call.Method, endpoint, target);
         request.Content = body;
+        if (call.SignIn is { } signIn)
+        {
+            request.Options.Set(SignInPeriod.Key, signIn);
+        }
+
         foreach (var (name, value) in call.Headers)
         {
             request.Headers.Put(name, value);

@@ -67,6 +67,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
     /// </summary>
     internal async Task<Attempt.Responded> SendAsync(Call call, CancellationToken cancellation)
     {
+        call = call.IsWrite && !IsView && connection.Transport.SignIn is { } user ? call with { SignIn = user } : call;
         using var trace = CallTrace.Start(call, _telemetry);
         try
         {
@@ -120,7 +121,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
             var limits = AttemptSender.LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
-            var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
+            var batched = isUnbatched ? null : await GetBatcher(call).TryAsync(call, endpoint, limit, cancellation);
             // The batcher returns null if the node takes no batches, or has rejected this one. The write is then sent
             // on its own from now on, unless an earlier batch may have applied it: see MustStayBatched.
             if (batched is null && !failures.MayBeApplied)
@@ -343,8 +344,9 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         }
     }
 
-    private WriteBatcher GetBatcher() =>
-        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, _sender.SendAsync));
+    private WriteBatcher GetBatcher(Call call) =>
+        call.SignIn?.GetBatcher(options, _sender)
+        ?? LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, _sender.SendAsync));
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
     private TimeSpan IdleLimit(Call call, Uri endpoint, TimeSpan timeout, TimeSpan remaining)

@@ -69,6 +69,8 @@ internal sealed class Transport : IDisposable
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
+    internal SignInPeriod? SignIn => _tokens?.Renewal?.SignIn;
+
     internal void ForgetToken() => _tokens?.Renewal?.Forget();
 
     /// <summary>Creates a watch for the token of one request; null if no change of it can be detected.</summary>

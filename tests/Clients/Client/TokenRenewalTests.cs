@@ -119,6 +119,36 @@ public sealed class TokenRenewalTests : IDisposable
         await Assert.ThrowsAsync<OutcomeUnknownException>(() => PutAsync(client));
     }
 
+    [Theory]
+    [InlineData("bob", true, true, Outcome.Unknown, 1)]
+    [InlineData("bob", true, false, Outcome.Unknown, 1)]
+    [InlineData("bob", false, false, Outcome.NotApplied, 1)]
+    [InlineData("ada", false, false, Outcome.NotApplied, 2)]
+    public async Task Write_is_not_retried_as_the_next_user(
+        string next,
+        bool isLost,
+        bool batches,
+        Outcome outcome,
+        int sent
+    )
+    {
+        using var client = Client(call => JwtOf(call == 1 ? "ada" : next, call), batches);
+        _ = _script.Then(_ =>
+        {
+            client.ForgetToken();
+            return isLost ? throw new IOException() : Task.FromResult(Script.Response(401, "", "text/plain", []));
+        });
+        _ = Unauthenticated(_script);
+
+        var failure = await Assert.ThrowsAnyAsync<RaftClusterException>(() => PutAsync(client));
+
+        Assert.Equal((outcome, sent), (failure.Outcome, _script.Requests.Count));
+        Assert.Equal(next == "bob", failure.Message.Contains("signed out", StringComparison.Ordinal));
+
+        static string JwtOf(string user, int id) =>
+            $"h.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes($$"""{"iss":"i","sub":"{{user}}"}"""))}.s{id}";
+    }
+
     private static Task<PutResult> PutAsync(RaftClusterClient client) =>
         client.PutAsync("a", new byte[1], null, Cancellation);
 
@@ -136,13 +166,14 @@ public sealed class TokenRenewalTests : IDisposable
             return new(tokenOfCall(_rejected.Count));
         };
 
-    private RaftClusterClient Client(Func<int, string> tokenOfCall) =>
+    private RaftClusterClient Client(Func<int, string> tokenOfCall, bool batches = false) =>
         new(
             new RaftClusterOptions
             {
                 Endpoints = [Script.N1],
                 Handler = _script,
                 Time = _time,
+                GatherWrites = batches,
                 RenewToken = Callback(tokenOfCall),
             }
         );
