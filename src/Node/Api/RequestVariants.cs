@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
@@ -9,24 +10,68 @@ namespace RaftCluster.Node.Api;
 /// <see cref="RequestContext.Variant"/>.
 /// </summary>
 /// <remarks>
-/// The hash itself can't change: during an upgrade, a retry reaches a leader of another release, which would reject it
-/// although the write was applied. So the few writes that have a variant store it under a second key, which earlier
-/// releases ignore. An outcome without that record is replayed.
+/// From state version 9, the variant is part of the hash. Below it, a retry can reach a leader of an earlier release,
+/// which would reject another hash although the write was applied. There the variant is stored afterwards, under a
+/// second key, and an outcome without that record is replayed.
 /// </remarks>
 internal static class RequestVariants
 {
     /// <summary>No client's key has a control character.</summary>
     private const string KeyPrefix = "\v";
 
-    /// <summary>Whether a decision has stored a new outcome, for a request with a variant.</summary>
-    public static bool MustStore(RequestContext request, Decision decision) =>
-        request.Options.IdempotencyKey is not null
-        && decision.Proposal is Proposal.Done { Outcome: not (Outcome.Replayed or Outcome.KeyReused) } done
-        && !(done.Outcome is Outcome.Failed failed && failed.Kind.IsTemporary())
-        && request.Variant is not null;
+    /// <summary>The key under which a request's outcome is stored; null when it has none.</summary>
+    public static IdempotencyOptions? OutcomeKeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
+        request.Options.IdempotencyKey is null ? null : OutcomeKeyOf(request, body, HashesVariants(request));
+
+    /// <summary>Runs a write that has a variant, on the leader.</summary>
+    public static async ValueTask<Decision> DecideAsync(
+        RequestContext request,
+        Write write,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline
+    )
+    {
+        var isHashed = HashesVariants(request);
+        var decision = await write.DecideAsync(request, OutcomeKeyOf(request, body.Span, isHashed), deadline);
+        if (decision.Proposal is not Proposal.Done { Outcome: not Outcome.Replayed } done)
+        {
+            return decision;
+        }
+
+        if (done.Outcome is Outcome.KeyReused)
+        {
+            // The state version may have changed since the first attempt.
+            var other = OutcomeKeyOf(request, body.Span, !isHashed);
+            return await Proposals.CatchUpAsync(request, other, deadline) ?? decision;
+        }
+
+        if (!isHashed && !(done.Outcome is Outcome.Failed failed && failed.Kind.IsTemporary()))
+        {
+            await StoreAsync(request, deadline);
+        }
+
+        return decision;
+    }
+
+    private static bool HashesVariants(RequestContext request) =>
+        Writable.At(request.Node.Consensus.StateVersion).Receipts;
+
+    private static IdempotencyOptions? OutcomeKeyOf(RequestContext request, ReadOnlySpan<byte> body, bool withVariant)
+    {
+        var hash = request.HashOf(body);
+        if (withVariant && request.Variant is { } variant)
+        {
+            Span<byte> both = stackalloc byte[2 * Hash128.Length];
+            hash.Write(both);
+            variant.Write(both[Hash128.Length..]);
+            hash = Hash128.Read(SHA256.HashData(both).AsSpan(0, Hash128.Length));
+        }
+
+        return SiteAttempts.KeyOf(request, request.Options.IdempotencyKey!, hash);
+    }
 
     /// <summary>Stores the request's variant. A failure is ignored, because the write has its outcome.</summary>
-    public static async ValueTask StoreAsync(RequestContext request, Deadline deadline)
+    private static async ValueTask StoreAsync(RequestContext request, Deadline deadline)
     {
         if (KeyOf(request) is { } key)
         {

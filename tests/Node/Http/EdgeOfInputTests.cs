@@ -101,11 +101,13 @@ public sealed class EdgeOfInputTests
     }
 
     [Theory]
-    [InlineData("PUT", "{}")]
-    [InlineData("DELETE", null)]
-    public async Task Resolution_and_plain_write_do_not_share_a_key(string verb, string? body)
+    [InlineData("PUT", "{}", 8)]
+    [InlineData("PUT", "{}", 9)]
+    [InlineData("DELETE", null, 8)]
+    public async Task Resolution_and_plain_write_do_not_share_a_key(string verb, string? body, int version)
     {
         await using var node = await TestSites.StartAsync("eu");
+        node.Consensus.StateVersion = version;
         await node.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}""");
         var (earlier, context) = (await WriteAndReadContextAsync(), await WriteAndReadContextAsync());
         await node.ExpectAsync(200, verb, Row, body, Key, context);
@@ -136,6 +138,27 @@ public sealed class EdgeOfInputTests
 
         var retry = await node.ExpectAsync(200, "DELETE", $"/v1/kv?{bound}%FF", null, Key);
         Assert.Equal(("true", first.Revision), (retry["Raft-Replayed"], node.Store.Applied.Revision));
+    }
+
+    [Theory]
+    [InlineData(9, "%FF", "%FE", "leader")]
+    [InlineData(9, "%FF", "", "leader")]
+    [InlineData(9, "", "%FF", "leader")]
+    [InlineData(9, "%FF", "%FE", "quorum")]
+    [InlineData(8, "%FF", "%FE", "quorum")]
+    [InlineData(8, "", "%FF", "quorum")]
+    public async Task Key_replays_only_its_own_bound(int version, string bound, string other, string durability)
+    {
+        const string Range = "/v1/kv?prefix=a&start=";
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.StateVersion = version;
+        var first = await node.SendAsync("DELETE", Range + bound, null, Key, $"Raft-Durability: {durability}");
+        Assert.True(first.Status < 300, first.Text);
+        node.Consensus.StateVersion = 9;
+
+        await node.ExpectAsync(422, "DELETE", Range + other, null, Key);
+
+        Assert.Equal("true", (await node.ExpectAsync(200, "DELETE", Range + bound, null, Key))["Raft-Replayed"]);
     }
 
     [Fact]

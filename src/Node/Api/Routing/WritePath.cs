@@ -30,17 +30,14 @@ internal static class WritePath
                     return;
                 }
 
-                var decision = await write.DecideAsync(request, KeyOf(request, body.Span), deadline);
+                var decision = request.Variant is null
+                    ? await write.DecideAsync(request, RequestVariants.OutcomeKeyOf(request, body.Span), deadline)
+                    : await RequestVariants.DecideAsync(request, write, body, deadline);
                 // Some stored outcomes say nothing about the present, such as a failed attempt to acquire a lock. A
                 // retry that got one runs again without its idempotency key.
                 if (write.IgnoresReplay(decision))
                 {
                     decision = await Proposals.DecideAsync(request, write, key: null, deadline);
-                }
-
-                if (RequestVariants.MustStore(request, decision))
-                {
-                    await RequestVariants.StoreAsync(request, deadline);
                 }
 
                 if (decision.Proposal is not Proposal.NotLeader)
@@ -83,10 +80,6 @@ internal static class WritePath
     private static async ValueTask AwaitAsync(RequestContext request, Result.Pending pending) =>
         await FinishAsync(request, await pending.Final);
 
-    /// <summary>The key under which the request's outcome is stored; null when it has none.</summary>
-    private static IdempotencyOptions? KeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
-        request.Options.IdempotencyKey is { } key ? SiteAttempts.KeyOf(request, key, request.HashOf(body)) : null;
-
     /// <summary>
     /// Forwards only a write's encoded transaction to the leader, instead of the whole request. This node then builds
     /// the response from the outcome.
@@ -102,7 +95,7 @@ internal static class WritePath
 
         /// <summary>
         /// The transaction with its idempotency key; null if the leader needs the whole request. It does if only it can
-        /// build the transaction, if it must store a variant, or if the write must be rejected unless an outcome is
+        /// build the transaction, if the request has a variant, or if the write must be rejected unless an outcome is
         /// stored under its key.
         /// </summary>
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
@@ -110,7 +103,7 @@ internal static class WritePath
             && request.Variant is null
             && !StoredBytes.AppliesTo(request)
             && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
-                ? [Proposals.Envelop(KeyOf(request, body.Span), request.Options, transaction)]
+                ? [Proposals.Envelop(RequestVariants.OutcomeKeyOf(request, body.Span), request.Options, transaction)]
                 : null;
 
         /// <summary>Whether this node can build the response. If not, the whole request is forwarded.</summary>

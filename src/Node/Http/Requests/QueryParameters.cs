@@ -130,6 +130,11 @@ internal struct QueryParameters
     public readonly (string Name, string Value)[] Remaining() =>
         _parameters is null ? [] : [.. _parameters.Select(parameter => (parameter.Name, parameter.Value))];
 
+    /// <summary>Whether a remaining key or prefix is empty.</summary>
+    public readonly bool HasEmptyKey() =>
+        _parameters?.Exists(static one => one is { Value: "", Bytes: null } && _keyParameters.Contains(one.Name))
+        == true;
+
     /// <summary>The remaining parameters whose values are not UTF-8.</summary>
     public readonly (string Name, byte[] Bytes)[] Binary() =>
         _parameters is null

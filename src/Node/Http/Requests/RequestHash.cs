@@ -40,7 +40,7 @@ internal static class RequestHash
     }
 
     /// <summary>
-    /// The hash of the context of a resolution, and of the parameters that are not UTF-8; null without those. All
+    /// The hash of the context of a resolution, and of the bounds that are empty or binary; null without those. All
     /// releases must agree on <see cref="Of"/>, which lacks them: see <see cref="Api.RequestVariants"/>.
     /// </summary>
     public static Hash128? OfVariant(Call call)
@@ -61,7 +61,8 @@ internal static class RequestHash
         var binary = query.Binary();
         if (context is null && binary.Length == 0)
         {
-            return null;
+            // An empty bound is a variant too, or its outcome would pass for that of any binary one.
+            return query.HasEmptyKey() ? default(Hash128) : null;
         }
 
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

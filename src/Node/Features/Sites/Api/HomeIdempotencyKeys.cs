@@ -37,7 +37,14 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     public static HomeIdempotencyKeys? Of(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key
         && SiteAttempts.KeyOf(request, key, request.HashOf(body)) is { } options
-            ? new(Marker: options with { Key = MarkerPrefix + options.Key, Attempt = default }, OutcomeKeys: [options])
+            ? new(
+                Marker: options with
+                {
+                    Key = MarkerPrefix + options.Key,
+                    Attempt = default,
+                },
+                OutcomeKeys: [request.Variant is null ? options : RequestVariants.OutcomeKeyOf(request, body)!]
+            )
             : null;
 
     /// <summary>The keys of a batch, which gets a single marker; null when no item has a key.</summary>
