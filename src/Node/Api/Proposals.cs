@@ -86,6 +86,7 @@ internal static class Proposals
                     ? ProposeItemAsync(request, examined.Plan.Transaction, key, origin, deferred, deadline)
                     : WriteAdmission.ProposeAsync(request, examined, key, origin, deadline)
             );
+            admission.Record(request.Node, proposal);
             ChargeForStoredOutcome(request, key, proposal);
             if (proposal is Proposal.Unknown)
             {

@@ -70,5 +70,14 @@ internal readonly struct WriteAdmission(Problem? rejection, StoredBytes.Reservat
             : node.WriteThrottle.ProposeAsync(request, Proposals.Envelop(key, options, transaction), deadline, origin);
     }
 
+    /// <summary>Keeps a write in the quota if its request ends before it is applied.</summary>
+    public void Record(NodeServices node, Proposal proposal) =>
+        space?.LastsUntilIndex = proposal switch
+        {
+            Proposal.Accepted accepted => accepted.Index,
+            Proposal.Unknown => node.Consensus.Status.LastIndex,
+            _ => 0,
+        };
+
     public void Dispose() => space?.Dispose();
 }

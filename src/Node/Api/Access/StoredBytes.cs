@@ -65,7 +65,7 @@ internal sealed class StoredBytes
                 return new Reservation { Rejection = rejection };
             }
 
-            reservation.Add(() => usage.Settle(bytes));
+            reservation.Add(() => usage.Settle(bytes, reservation.LastsUntilIndex));
         }
 
         return reservation;
@@ -112,6 +112,9 @@ internal sealed class StoredBytes
         /// <summary>Why the writes do not fit; null if they do.</summary>
         public Problem? Rejection { get; init; }
 
+        /// <summary>The log index before which the rows may lack the writes, after their request has ended.</summary>
+        public long LastsUntilIndex { get; set; }
+
         public void Add(Action settle) => _settle += settle;
 
         /// <summary>Ends the reservation. Its bytes stay in the estimate until the scope is counted again.</summary>
@@ -135,6 +138,9 @@ internal sealed class StoredBytes
         private long _settled;
         private long _pending;
 
+        // The settled writes that a count may still miss.
+        private readonly List<(long Index, long Bytes)> _unapplied = [];
+
         private long Estimate => _counted.Size.Bytes + _settled + _pending;
 
         public Problem? TryAdd(NodeServices node, ScopeQuota quota, long bytes)
@@ -148,7 +154,10 @@ internal sealed class StoredBytes
                     using var rows = node.Store.Read();
                     var size = rows.SizeOf(quota.Scope.Table, quota.Scope.Keys, known: _counted);
                     _counted = new(rows.Position.Revision, size);
-                    (_countedAt, _countedInTerm, _settled) = (node.Time.GetTimestamp(), term, 0);
+                    var applied = term == _countedInTerm ? rows.Position.Index : long.MaxValue;
+                    _ = _unapplied.RemoveAll(write => write.Index <= applied);
+                    _settled = _unapplied.Sum(static write => write.Bytes);
+                    (_countedAt, _countedInTerm) = (node.Time.GetTimestamp(), term);
                 }
 
                 if (Estimate + bytes > quota.MaxBytes)
@@ -165,12 +174,16 @@ internal sealed class StoredBytes
             }
         }
 
-        public void Settle(long bytes)
+        public void Settle(long bytes, long untilIndex)
         {
             lock (_gate)
             {
                 _pending -= bytes;
                 _settled += bytes;
+                if (untilIndex > 0)
+                {
+                    _unapplied.Add((untilIndex, bytes));
+                }
             }
         }
     }

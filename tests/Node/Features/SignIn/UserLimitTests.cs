@@ -91,6 +91,25 @@ public sealed class UserLimitTests : SignInFixture
     }
 
     [Fact]
+    public async Task Accepted_write_counts_until_its_index_is_applied()
+    {
+        await DefineAsync(Quota);
+        var index = Leader.Store.Applied.Index + 5;
+        Leader.Consensus.Answer = _ => new RaftCluster.Node.Consensus.Proposal.Accepted(index, 1);
+        Assert.Equal(202, (await SendAsync($"PUT /v1/kv/ada/1 {_sixty}", Jwt(), "Raft-Durability: leader")).Status);
+        Leader.Consensus.Answer = null;
+
+        await ExpectAsync(507, $"PUT /v1/kv/ada/2 {_sixty}", Jwt());
+
+        for (var at = 0; at < 5; at++)
+        {
+            await ExpectAsync(201, $"PUT /v1/kv/other/{at} 1");
+        }
+
+        await ExpectAsync(201, $"PUT /v1/kv/ada/2 {_sixty}", Jwt());
+    }
+
+    [Fact]
     public async Task Upload_loses_only_the_writes_that_do_not_fit()
     {
         await DefineAsync(Quota);
