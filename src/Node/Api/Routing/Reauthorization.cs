@@ -22,6 +22,26 @@ internal readonly record struct AccessMark(long Term, long Index)
 /// </summary>
 internal static class Reauthorization
 {
+    /// <summary>Long enough for an election, which a leaderless table should not notice.</summary>
+    private static readonly TimeSpan _maxStaleness = TimeSpan.FromSeconds(10);
+
+    /// <summary>Enforces <c>--strict-revocation</c> for a request that no leader checks.</summary>
+    /// <returns>The error; null if the request may go on.</returns>
+    public static Problem? RejectIfStale(RequestContext request) =>
+        !request.Node.Options.StrictRevocation
+        || request.AuthorizedAt == AccessMark.Final
+        || request.Node.Freshness.Staleness <= _maxStaleness
+            ? null
+            : new Problem(
+                ProblemCode.NotCaughtUp,
+                "this node has not caught up with a leader recently, so it can't tell whether the token was revoked "
+                    + "(--strict-revocation); try another node",
+                "Authorization"
+            )
+            {
+                Retryable = true,
+            };
+
     /// <summary>Checks the caller again, unless the current leader has checked it against current rows.</summary>
     /// <returns>The error; null if the request may go on.</returns>
     public static ValueTask<Problem?> CheckAsync(RequestContext request, Deadline deadline) =>

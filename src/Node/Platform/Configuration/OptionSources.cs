@@ -25,7 +25,8 @@ internal sealed class OptionSources
     /// limit on work admits the 1,000 events that Kubernetes puts on one lease, even with the longest names.
     /// </summary>
     public const string ProductionProfile =
-        "--first-start=all --max-write-work=5000 --protect-columns --strict-homes --strict-removal --unique-ids";
+        "--first-start=all --max-write-work=5000 --protect-columns --strict-homes --strict-removal "
+        + "--strict-revocation --unique-ids";
 
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;

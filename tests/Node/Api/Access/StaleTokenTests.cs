@@ -1,3 +1,5 @@
+using RaftCluster.Tests.Node.Platform.Security;
+
 namespace RaftCluster.Tests.Node.Api.Access;
 
 /// <summary>The follower has not applied a token's change, which the leader has acknowledged.</summary>
@@ -62,6 +64,37 @@ public sealed class StaleTokenTests : LimitedPair
 
         Assert.Equal(status, final);
         Assert.Equal(404, (await Follower.SendAsync("GET /v1/kv/a")).Status);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Strict_node_that_lags_takes_no_token_for_leaderless_rows(bool isStrict)
+    {
+        const string Put = "PUT /v1/tables/t/rows/a {'n':1}";
+        await using var node = await GuardedNode.StartAsync(options => options with { StrictRevocation = isStrict });
+        await node.DoAsync("PUT /v1/tables/t {'leaderless':{},'conflicts':'merge'}");
+        var token = await node.MakeTokenAsync("web", "{'role':'write'}");
+        await node.DoAsync(Put);
+        node.Node.Consensus.IsCutOff = true;
+        ((TestClock)node.Node.Time).Advance(TimeSpan.FromSeconds(11));
+
+        string[] requests =
+        [
+            Put,
+            "PATCH /v1/tables/t/rows/a {'n':2}",
+            "GET /v1/tables/t/rows",
+            "DELETE /v1/tables/t/rows/a",
+        ];
+        foreach (var request in requests)
+        {
+            Assert.Equal((request, isStrict ? 503 : 200), (request, (await node.SendAsync(request, token)).Status));
+        }
+
+        await node.DoAsync(Put);
+        node.Node.Consensus.IsCutOff = false;
+        await node.DoAsync("GET /v1/kv");
+        await node.DoAsync(Put, token);
     }
 
     private async Task<string> MissChangeAsync(bool revokes)

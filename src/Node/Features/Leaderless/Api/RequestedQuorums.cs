@@ -48,7 +48,7 @@ internal static class RequestedQuorums
             return Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve applies only to writes");
         }
 
-        return null;
+        return Reauthorization.RejectIfStale(request);
     }
 
     /// <summary>Reads the options of a write.</summary>
@@ -117,7 +117,7 @@ internal static class RequestedQuorums
             );
         }
 
-        return null;
+        return Reauthorization.RejectIfStale(request);
     }
 
     public static int ReplicasOf(RequestContext request, Table table)
