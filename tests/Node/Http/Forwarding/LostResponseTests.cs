@@ -121,6 +121,24 @@ public sealed class LostResponseTests : IAsyncLifetime
         Assert.Equal("items[2].table", items[2].GetProperty("problem").GetProperty("field").GetString());
     }
 
+    [Theory]
+    [InlineData(false, 404)]
+    [InlineData(true, 503)]
+    public async Task Invalid_item_with_a_key_gets_its_error_unless_it_was_applied(bool wasApplied, int status)
+    {
+        const string Item = """{"op":"delete","table":"t","key":"a","idempotencyKey":"probed"}""";
+        await _leader.SendAsync("POST", "/v1/batch", $$"""{"items":[{{(wasApplied ? Item : Add)}}]}""", Json);
+        await _leader.SendAsync("DELETE", "/v1/tables/t");
+        // The leader's lookup of the key runs beside the second item, and must not commit after the failover.
+        _leader.Consensus.Answer = bytes => bytes.Span.IndexOf("probed"u8) < 0 ? null : new Proposal.NotLeader();
+        _leader.Consensus.AfterProposal = FreezeAsync;
+
+        var sent = _follower.SendAsync("POST", "/v1/batch", $$"""{"items":[{{Item}},{{Add}}]}""", Json);
+
+        var items = (await FailOverDuringAsync(sent)).Json.GetProperty("items").EnumerateArray();
+        Assert.Equal([status, 200], items.Select(item => item.GetProperty("status").GetInt32()));
+    }
+
     [Fact]
     public async Task Range_delete_of_etcd_reports_what_a_frozen_leader_removed()
     {
