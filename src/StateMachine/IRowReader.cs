@@ -147,11 +147,17 @@ public interface IRowReader : IDisposable
     IChangeIterator Changes(ChangePosition from);
 
     /// <summary>
-    /// The outcomes stored under idempotency keys, in the order in which they will be forgotten: by time, then by key.
+    /// The outcomes stored under idempotency keys, in the order in which they will be evicted.
     /// </summary>
     /// <param name="time">Since when, in microseconds since 1970 (UTC); 0 for all.</param>
     /// <returns>The outcomes, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<StoredOutcomeRecord> OutcomesStoredSince(long time);
+
+    /// <summary>The same for the requests that other sites received, whose outcomes are evicted separately.</summary>
+    IEnumerable<StoredOutcomeRecord> ReceiptsStoredSince(long time) => [];
+
+    /// <summary>The outcome that travels with a transaction to other sites. Rising revisions are fastest.</summary>
+    StoredOutcomeRecord? FindSharedOutcome(long time, long revision) => null;
 
     /// <summary>The record that is stored under an idempotency key; null for none.</summary>
     byte[]? FindOutcomeRecord(string key) => null;

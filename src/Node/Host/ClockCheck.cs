@@ -95,7 +95,7 @@ internal static partial class ClockCheck
         LogLevel.Warning,
         "node {Node} is starting although its data has timestamps up to {History} and the clocks say {Now}: until "
             + "the clocks catch up, its changes get the time {History}, and neither history nor idempotency keys "
-            + "expire"
+            + "expire. If this is a disk snapshot, run 'raftctl recover' on it, even with --unique-ids"
     )]
     private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
 }

@@ -34,6 +34,7 @@ internal sealed partial class EntryApplication
 
     // The last revision that may have changed what this site offers for a failover.
     private long _offersRevision;
+    private long _guardsRevision;
 
     /// <summary>
     /// Counts the changes to the definitions and layouts of tables without a leader. The store watches it to tell when
@@ -63,6 +64,7 @@ internal sealed partial class EntryApplication
         new(opened, Volatile.Read(ref _sharedRevision), Math.Max(opened, Volatile.Read(ref _linksRevision)))
         {
             Offers = Math.Max(opened, Volatile.Read(ref _offersRevision)),
+            Guards = Math.Max(opened, Volatile.Read(ref _guardsRevision)),
         };
 
     private void LoadDerivedState(IRowChanges rows, long revision)
@@ -127,6 +129,7 @@ internal sealed partial class EntryApplication
                 UpdateGuards(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span, revision);
                 break;
             case SystemTables.Tables:
+                Volatile.Write(ref _guardsRevision, revision);
                 _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 Volatile.Write(ref _linksRevision, revision);
@@ -173,6 +176,7 @@ internal sealed partial class EntryApplication
         var after = _guards.ByLock.GetValueOrDefault(name, []);
         if (!before.SequenceEqual(after) && before.Concat(after).Any(guard => _shared.Find(guard.Table) is not null))
         {
+            Volatile.Write(ref _guardsRevision, revision);
             Volatile.Write(ref _offersRevision, revision);
         }
     }

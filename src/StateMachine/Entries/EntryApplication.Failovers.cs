@@ -26,7 +26,7 @@ internal sealed partial class EntryApplication
             switch (Names.Of(row.Id.Table))
             {
                 case SystemTables.Sites when row.Metadata.Exists:
-                    LockHandover.Apply(_rows, overlay, _shared, _guards, row);
+                    LockHandover.Apply(_rows, overlay, _shared, _guards, row, _leaderTime);
                     break;
                 case SystemTables.Tokens or SystemTables.Issuers:
                     Revocations.Record(overlay, row);

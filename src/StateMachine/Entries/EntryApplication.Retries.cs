@@ -31,7 +31,11 @@ internal sealed partial class EntryApplication
 
     // Apart from its caller, so that other writes allocate no closure.
     private Outcome? FindReceipt(IdempotencyOptions key, long now) =>
-        Receipt.Find(key, _shared.Failovers, other => _storedOutcomes.Find(other, now));
+        Receipt.Find(
+            key,
+            _shared.Failovers,
+            other => (other.Key is [Receipt.KeyPrefix, ..] ? _receipts : _storedOutcomes).Find(other, now)
+        );
 
     /// <summary>
     /// Rejects a retry whose first attempt may be among the writes that a forced failover has left behind. This comes
@@ -100,10 +104,14 @@ internal sealed partial class EntryApplication
 
         // An outcome under the caller's own key serves as the receipt, which saves a record.
         var isShared = _hasWrittenSharedRows && _shared.UsesReceipts;
-        _storedOutcomes.Store(key, now, outcome, isShared && key.Attempt.Original is null);
+        var format =
+            isShared && key.Attempt.Original is null ? StoredOutcome.SharedFormat
+            : _shared.UsesReceipts ? StoredOutcome.UnsharedFormat
+            : StoredOutcome.PlainFormat;
+        _storedOutcomes.Store(key, now, outcome, format);
         if (isShared && key.Attempt.Original is not null)
         {
-            _storedOutcomes.Store(Receipt.KeyOf(key), now, outcome, isShared: true);
+            _receipts.Store(Receipt.KeyOf(key), now, outcome, StoredOutcome.SharedFormat);
         }
     }
 
@@ -114,7 +122,15 @@ internal sealed partial class EntryApplication
         if (merged.Changes.Any())
         {
             var (key, outcome) = Receipt.ReadFromEntry(receipt);
-            _storedOutcomes.Store(key, position.Time, outcome with { Revision = merged.Revision }, isShared: true);
+            _receipts.Store(
+                key,
+                position.Time,
+                outcome with
+                {
+                    Revision = merged.Revision,
+                },
+                StoredOutcome.SharedFormat
+            );
         }
     }
 }

@@ -25,6 +25,7 @@ internal sealed partial class EntryApplication
 {
     private readonly IRowChanges _rows;
     private readonly StoredOutcomes _storedOutcomes;
+    private readonly StoredOutcomes _receipts;
     private readonly DirectWrites _direct;
 
     // Builds the current revision's record for the change log, and its state hash.
@@ -38,10 +39,11 @@ internal sealed partial class EntryApplication
     private byte _entryFormat;
     private long _backupIndex;
 
-    public EntryApplication(IRowChanges rows, IOutcomeRecords stored, long revision)
+    public EntryApplication(IRowChanges rows, IOutcomeRecords stored, IOutcomeRecords receipts, long revision)
     {
         _rows = rows;
         _storedOutcomes = new StoredOutcomes(stored);
+        _receipts = new StoredOutcomes(receipts);
         _direct = new DirectWrites(rows, _changes, _quotas, _shared, _indexed);
         LoadDerivedState(rows, revision);
     }
@@ -92,6 +94,7 @@ internal sealed partial class EntryApplication
 
         outcomes = new Outcome[reader.Header.Count];
         _storedOutcomes.Begin();
+        _receipts.Begin();
 
         // Prefetch the rows that the entry will write. This affects only speed.
         _rows.Expect(reader);
@@ -129,6 +132,7 @@ internal sealed partial class EntryApplication
 
         // Evict the oldest outcomes that are stored under idempotency keys, if they exceed their limits.
         _storedOutcomes.Complete(position.Time);
+        _receipts.Complete(position.Time);
         return position;
     }
 
@@ -278,7 +282,8 @@ internal sealed partial class EntryApplication
         _rows.Expect(transaction);
 
         // A few special transactions set a note: a small replicated value that is stored outside the rows.
-        Notes.ApplyIfNote(_rows, transaction, position);
+        // The position's time stands still after a clock was ahead, so ids are raised to the leader's time.
+        Notes.ApplyIfNote(_rows, transaction, position with { Time = _leaderTime });
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared, _indexed);
         if (outcome is not Outcome.Transacted transacted)

@@ -14,15 +14,19 @@ internal interface IOutcomeRecords
     byte[]? Find(byte[] key);
 
     /// <summary>Stores a record under an unused key.</summary>
-    /// <param name="time">The time in microseconds since 1970 (UTC); not earlier than that of any other record.</param>
-    void Store(byte[] key, long time, byte[] record);
+    /// <param name="info">Its time is not earlier than that of any other record.</param>
+    void Store(in OutcomeRecordInfo info, byte[] record);
 
     void Forget(in OutcomeRecordInfo record);
 
-    /// <summary>The oldest record, with ties broken by the lowest key; null if there is none.</summary>
+    /// <summary>The first record in the order of eviction; null if there is none.</summary>
     OutcomeRecordInfo? Oldest();
 }
 
 /// <summary>Identifies a stored outcome record.</summary>
 /// <param name="Time">When it was stored, in microseconds since 1970 (UTC).</param>
-internal readonly record struct OutcomeRecordInfo(long Time, byte[] Key, int Length);
+internal readonly record struct OutcomeRecordInfo(long Time, byte[] Key, int Length, byte Format, long Revision)
+{
+    public static OutcomeRecordInfo Of(byte[] key, ReadOnlySpan<byte> record) =>
+        StoredOutcome.Read(record).InfoOf(key, record.Length);
+}

@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
 /// The outcome of a write of shared rows, which travels to other sites in the same transaction as those rows. After a
-/// failover, it keeps a retry from being applied again. Receipts are stored, and evicted, among the other outcomes.
+/// failover, it keeps a retry from being applied again. Receipts are evicted apart from a site's own outcomes.
 /// <code>
 /// in a page   = key length:u16, key, request hash:16 bytes, outcome (see <see cref="OutcomeCodec"/>)
 /// in an entry = kept for in ms:i64, kept at most:u32, as in a page
@@ -17,16 +17,11 @@ public sealed record Receipt(ClientRequest Request, Outcome Outcome)
     /// No client's key has a control character. The caller's key follows, and only then the hash in hexadecimal,
     /// because our clients' keys rise with time, which keeps the store's inserts together.
     /// </summary>
-    private const char KeyPrefix = '\f';
+    internal const char KeyPrefix = '\f';
 
-    /// <summary>Null unless the outcome is that of a write of shared rows.</summary>
-    public static Receipt? Of(in StoredOutcomeRecord record)
+    /// <summary>Decodes the result of <see cref="IRowReader.FindSharedOutcome"/>.</summary>
+    public static Receipt Of(in StoredOutcomeRecord record)
     {
-        if (record.Record.Span[0] != StoredOutcome.SharedFormat)
-        {
-            return null;
-        }
-
         var stored = StoredOutcome.Read(record.Record.Span);
         var key = record.Key.Span[0] == KeyPrefix ? record.Key[1..^(2 * Hash128.Length)] : record.Key;
         return new(new(Encoding.UTF8.GetString(key.Span), stored.RequestHash), Portable(stored.Outcome));
@@ -117,7 +112,7 @@ public sealed record Receipt(ClientRequest Request, Outcome Outcome)
     private byte[] End(ByteWriter writer)
     {
         Request.Write(writer);
-        writer.Bytes(OutcomeCodec.Encode(Outcome));
+        OutcomeCodec.Write(writer, Outcome);
         return writer.End();
     }
 }

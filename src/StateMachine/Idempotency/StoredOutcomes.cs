@@ -40,7 +40,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
         Read(options) is { } stored && !IsExpired(stored.Time, options, now) ? stored : null;
 
     /// <summary>Stores an outcome, replacing any other under its key.</summary>
-    public void Store(IdempotencyOptions options, long now, Outcome outcome, bool isShared = false)
+    public void Store(IdempotencyOptions options, long now, Outcome outcome, byte format)
     {
         // If Find has just missed this key, its bytes are known, and there is no expired record to remove.
         var key = _lastMiss.Key;
@@ -53,7 +53,9 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
 
         _lastMiss = (null, []);
 
-        records.Store(key, now, new StoredOutcome(now, options.RequestHash, outcome, isShared).ToRecord());
+        var stored = new StoredOutcome(now, options.RequestHash, outcome, format);
+        var record = stored.ToRecord();
+        records.Store(stored.InfoOf(key, record.Length), record);
         _lastOptions = options;
         _storedInEntry++;
     }
@@ -65,7 +67,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
         var attempts = marker.Version + options.Attempt.MarkerDelta;
         if (attempts > 0)
         {
-            Store(options, now, marker with { Version = attempts });
+            Store(options, now, marker with { Version = attempts }, StoredOutcome.UnsharedFormat);
         }
         else
         {
@@ -95,7 +97,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     {
         if (records.Find(key) is { } record)
         {
-            records.Forget(new OutcomeRecordInfo(StoredOutcome.Read(record).Time, key, record.Length));
+            records.Forget(OutcomeRecordInfo.Of(key, record));
         }
     }
 

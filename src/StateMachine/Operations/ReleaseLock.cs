@@ -103,8 +103,8 @@ public abstract partial record Operation
             json.WriteBoolean("dropGuard", DropGuard);
         }
 
-        // Without force, the request must name the owner or the fence, and whichever it names must match.
-        private bool MayRelease(LockRow row, LockHolder holder)
+        /// <summary>Without force, the request must name the owner or the fence, and each must match.</summary>
+        public bool MayRelease(LockRow row, LockHolder holder)
         {
             if (Force)
             {

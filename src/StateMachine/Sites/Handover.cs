@@ -1,28 +1,23 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Shared;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>One guard of one lock.</summary>
-public readonly record struct NamedGuard(string Lock, Guard Guard)
-{
-    /// <summary>Whose guard it is, in <see cref="Handover.Relayed"/>; null elsewhere.</summary>
-    public string? Site { get; init; }
-}
-
 /// <summary>
-/// What a failover between two sites moves besides the rows. Each site has two rows of this form in <c>$sites</c>: its
-/// own state, and the other site's offer. An offer is that site's state with its guards and subscriptions. It arrives
-/// ahead of the changes, so that a forced failover finds it too.
+/// The lock and subscription state that two sites need for a failover between them. At the site us, the table
+/// <c>$sites</c> has two such rows for the site eu:
+/// <code>
+/// $handover/eu  written when the role of us changes: which fences us rejects, and since when it serves for eu
+/// $offer/eu     received from eu: its row $handover/us, plus its guards and subscriptions
+/// </code>
+/// A site sends its offer ahead of its writes, so a forced failover has the guards of all rows that have arrived.
 /// </summary>
 public sealed record Handover
 {
     /// <summary>An offer is sent and stored whole, so it lists at most this many guards, and subscriptions.</summary>
-    public const int MaxListed = 1000;
-
-    /// <summary>Limits the lock names and prefixes in a list. Escaping can make them six times as long.</summary>
-    private const int MaxListedBytes = 64 << 10;
+    public const int MaxListed = GuardLimit.MaxCount;
 
     public static Handover None { get; } = new();
 
@@ -39,10 +34,12 @@ public sealed record Handover
     public ImmutableArray<NamedGuard> Kept { get; init; } = [];
 
     /// <summary>In an offer: its guards of the tables that both sites share.</summary>
-    public ImmutableArray<NamedGuard> Guards { get; init; } = [];
+    public GuardList Own { get; init; } = new();
+
+    public ImmutableArray<NamedGuard> Guards => Own.Guards;
 
     /// <summary>In an offer: the guards of third sites, whose rows the sender may relay.</summary>
-    public ImmutableArray<NamedGuard> Relayed { get; init; } = [];
+    public ImmutableArray<GuardList> Relayed { get; init; } = [];
 
     /// <summary>Whether it has more guards than it lists.</summary>
     public bool IsPartial { get; init; }
@@ -52,7 +49,7 @@ public sealed record Handover
 
     internal static ReadOnlySpan<byte> StatePrefix => "$handover/"u8;
 
-    internal static ReadOnlySpan<byte> OfferPrefix => "$offer/"u8;
+    public static ReadOnlySpan<byte> OfferPrefix => "$offer/"u8;
 
     public static byte[] StateKey(string site) => [.. StatePrefix, .. Encoding.UTF8.GetBytes(site)];
 
@@ -61,16 +58,8 @@ public sealed record Handover
     public static Handover Of(Row? row) => row is null ? None : Read(row.Value.Span);
 
     /// <summary>The first guards that fit in one list.</summary>
-    public static ImmutableArray<NamedGuard> Fit(IEnumerable<NamedGuard> guards)
-    {
-        var bytes = 0;
-        return
-        [
-            .. guards
-                .Take(MaxListed)
-                .TakeWhile(one => (bytes += Encoding.UTF8.GetByteCount(one.Lock + one.Guard.Prefix)) <= MaxListedBytes),
-        ];
-    }
+    public static ImmutableArray<NamedGuard> Fit(IEnumerable<NamedGuard> guards) =>
+        [.. GuardLimit.Fit(guards, static one => one.Lock + one.Guard.Prefix)];
 
     /// <summary>Reads a row's value, which is empty if there is no row.</summary>
     public static Handover Read(ReadOnlySpan<byte> value)
@@ -87,9 +76,9 @@ public sealed record Handover
             MinFence = row.GetProperty("minFence").GetInt64(),
             MinOwnFence = row.GetProperty("minOwnFence").GetInt64(),
             Since = row.GetProperty("since").GetInt64(),
-            Kept = ReadGuards(row.GetProperty("kept")),
-            Guards = ReadGuards(row.GetProperty("guards")),
-            Relayed = row.TryGetProperty("relayed", out var relayed) ? ReadGuards(relayed) : [],
+            Kept = NamedGuard.ReadAll(row.GetProperty("kept")),
+            Own = GuardList.Read(row.GetProperty("own")),
+            Relayed = [.. row.GetProperty("relayed").EnumerateArray().Select(GuardList.Read)],
             IsPartial = row.GetProperty("isPartial").GetBoolean(),
             Subscriptions = [.. row.GetProperty("subscriptions").EnumerateArray().Select(static one => one.ToString())],
         };
@@ -102,13 +91,15 @@ public sealed record Handover
         json.Member("minFence", MinFence);
         json.Member("minOwnFence", MinOwnFence);
         json.Member("since", Since);
-        WriteGuards(json, "kept", Kept);
-        WriteGuards(json, "guards", Guards);
-        if (!Relayed.IsEmpty)
+        NamedGuard.WriteAll(json, "kept", Kept);
+        Own.Write(json, "own");
+        json.Begin('[', "relayed");
+        foreach (var list in Relayed)
         {
-            WriteGuards(json, "relayed", Relayed);
+            list.Write(json);
         }
 
+        json.End(']');
         json.Member("isPartial", IsPartial);
         json.Begin('[', "subscriptions");
         foreach (var name in Subscriptions)
@@ -125,38 +116,6 @@ public sealed record Handover
     internal static bool DependsOn(ReadOnlySpan<byte> key) =>
         key.StartsWith(StatePrefix) || key.StartsWith(OfferPrefix) || key.SequenceEqual(SharedRows.FailoversKey);
 
-    internal IEnumerable<NamedGuard> RelayedFrom(string site) =>
-        Relayed.Where(one => one.Site == site).Select(static one => one with { Site = null });
-
-    private static ImmutableArray<NamedGuard> ReadGuards(JsonElement list) =>
-        [
-            .. list.EnumerateArray()
-                .Select(static one => new NamedGuard(
-                    one.GetProperty("lock").ToString(),
-                    new Guard(one.GetProperty("table").ToString(), one.GetProperty("prefix").ToString())
-                )
-                {
-                    Site = one.TryGetProperty("site", out var site) ? site.ToString() : null,
-                }),
-        ];
-
-    private static void WriteGuards(RowJson json, string member, ImmutableArray<NamedGuard> guards)
-    {
-        json.Begin('[', member);
-        foreach (var one in guards)
-        {
-            json.Begin('{');
-            json.Member("lock", one.Lock);
-            json.Member("table", one.Guard.Table);
-            json.Member("prefix", one.Guard.Prefix);
-            if (one.Site is { } site)
-            {
-                json.Member("site", site);
-            }
-
-            json.End('}');
-        }
-
-        json.End(']');
-    }
+    /// <summary>All guards in the offer of a site, each list with its origin.</summary>
+    public IEnumerable<GuardList> Lists(string sender) => Relayed.Prepend(Own with { Site = sender });
 }

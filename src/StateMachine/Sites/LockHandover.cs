@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <summary>
 /// Moves guards between this site and one partner, and ends the holdings for the moving rows. It runs in the
 /// transaction that changes this site's role or stores the partner's offer, so no write gets in between. A site adds
-/// guards before it can write their rows, and drops some only at the end of a failback.
+/// guards before it can write their rows, and drops some only while those rows move.
 /// </summary>
 internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables shared, Guards index, string partner)
 {
@@ -30,14 +30,25 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         ];
 
     /// <summary>Adds to a transaction what follows from its put of a row of <c>$sites</c>.</summary>
-    public static void Apply(IRowChanges store, Overlay rows, SharedTables shared, Guards index, OverlayRow row)
+    public static void Apply(
+        IRowChanges store,
+        Overlay rows,
+        SharedTables shared,
+        Guards index,
+        OverlayRow row,
+        long leaderTime
+    )
     {
         ReadOnlySpan<byte> key = row.Id.Key;
         if (key.StartsWith(Handover.OfferPrefix))
         {
             var site = Encoding.UTF8.GetString(key[Handover.OfferPrefix.Length..]);
             var before = row.Before.Exists ? Handover.Read(rows.ValueBefore(row)) : Handover.None;
-            new LockHandover(store, rows, shared, index, site).FollowOffer(before);
+            foreach (var origin in shared.Roles.ForcedOut.Union([site]))
+            {
+                var handover = new LockHandover(store, rows, shared, index, origin);
+                handover.Follow(shared.Roles, handover.FindLists(shared.Roles, (site, before)));
+            }
         }
         else if (key.SequenceEqual(SharedRows.FailoversKey))
         {
@@ -46,16 +57,18 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
                 var site in before.Partners.Union(after.Partners).Where(one => before.With(one) != after.With(one))
             )
             {
-                new LockHandover(store, rows, shared, index, site).Switch(before, after);
+                new LockHandover(store, rows, shared, index, site).Switch(before, after, leaderTime);
             }
 
             // Forcing a planned failover that is stuck changes no role.
-            foreach (var lost in after.ForcedOut.Except(before.ForcedOut))
+            foreach (
+                var lost in after
+                    .ForcedOut.Except(before.ForcedOut)
+                    .Where(one => before.With(one) is FailoverRole.Taking or FailoverRole.Active)
+            )
             {
-                var relayed = shared.Sites.SelectMany(site =>
-                    Handover.Of(rows.Find(SystemTables.Sites, Handover.OfferKey(site))).RelayedFrom(lost)
-                );
-                new LockHandover(store, rows, shared, index, lost).AddRelayed(after, relayed);
+                var handover = new LockHandover(store, rows, shared, index, lost);
+                handover.Follow(after, handover.FindLists(before));
             }
         }
     }
@@ -97,35 +110,57 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         return false;
     }
 
-    /// <summary>Adopts only new guards, because clients may have dropped earlier ones here.</summary>
-    private void FollowOffer(Handover before)
+    private static List<NamedGuard> GuardsOf(List<GuardList> lists) => [.. lists.SelectMany(static one => one.Guards)];
+
+    /// <summary>The partner's guards. After a forced failover, third sites may have a newer list.</summary>
+    /// <param name="earlier">An offer to use in place of that site's current one.</param>
+    private List<GuardList> FindLists(FailoverRoles roles, (string Site, Handover Offer)? earlier = null)
     {
-        if (shared.Roles.With(partner) is FailoverRole.Taking or FailoverRole.Active or FailoverRole.Resuming)
+        IEnumerable<string> senders = roles.ForcedOut.Contains(partner) ? shared.Sites.Union([partner]) : [partner];
+        return GuardList.Newest(
+            senders.SelectMany(site => OfferOf(site).Lists(site)).Where(list => list.Site == partner)
+        );
+
+        Handover OfferOf(string site) =>
+            earlier is { } replaced && replaced.Site == site
+                ? replaced.Offer
+                : Handover.Of(rows.Find(SystemTables.Sites, Handover.OfferKey(site)));
+    }
+
+    /// <summary>Adopts only new guards, because clients may have dropped earlier ones here.</summary>
+    private void Follow(FailoverRoles roles, List<GuardList> earlier)
+    {
+        var role = roles.With(partner);
+        if (role is not (FailoverRole.Taking or FailoverRole.Active or FailoverRole.Resuming))
         {
-            Add(shared.Roles, _offer.Guards.Except(before.Guards).Except(_offer.Kept));
+            return;
         }
 
-        foreach (var lost in shared.Roles.ForcedOut)
+        var lists = FindLists(roles);
+        var (before, after) = (GuardsOf(earlier), GuardsOf(lists));
+        Add(roles, after.Except(before).Except(_offer.Kept));
+
+        // Once this site grants the locks, its own clients may rely on a guard that the partner has dropped.
+        if (role == FailoverRole.Taking && Handover.Fit(Own).Length == Own.Count)
         {
-            var relayed = _offer.RelayedFrom(lost).Except(before.RelayedFrom(lost));
-            new LockHandover(store, rows, shared, index, lost).AddRelayed(shared.Roles, relayed);
+            var complete = lists.SelectMany(static list => list.Tables).ToHashSet();
+            var kept = shared.Handovers.GetValueOrDefault(partner, Handover.None).Kept;
+            Drop(Own.Intersect(before).Except(after).Except(kept).Where(one => complete.Contains(one.Guard.Table)));
         }
     }
 
-    private void AddRelayed(FailoverRoles roles, IEnumerable<NamedGuard> guards) =>
-        Add(roles, guards.Except(_offer.Guards));
-
-    private void Switch(FailoverRoles before, FailoverRoles after)
+    private void Switch(FailoverRoles before, FailoverRoles after, long leaderTime)
     {
         var (was, role) = (before.With(partner), after.With(partner));
         var state = shared.Handovers.GetValueOrDefault(partner, Handover.None);
         var wasStandby = was is FailoverRole.Standby or FailoverRole.Resuming;
         var takesOver = role is FailoverRole.Taking or FailoverRole.Active;
+        var offered = GuardsOf(FindLists(after));
         if (takesOver && was is not (FailoverRole.Taking or FailoverRole.Active))
         {
             var earlier = Handover.Fit(Own.Where(one => IsHome(one, Self) != false));
             state = state with { Since = rows.Time, Kept = was == FailoverRole.Giving ? state.Kept : earlier };
-            Add(after, _offer.Guards);
+            Add(after, offered);
         }
         else if (was == FailoverRole.Standby)
         {
@@ -133,7 +168,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         }
 
         EndHoldings(
-            Own.Concat(takesOver ? _offer.Guards : [])
+            Own.Concat(takesOver ? offered : [])
                 .Where(one => before.Moves(partner, shared, one.Guard) || after.Moves(partner, shared, one.Guard))
         );
 
@@ -146,7 +181,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         if (wasStandby || role == FailoverRole.Active)
         {
             // Both sites count their own revisions, so an old fence or lease id of the partner could match a new one.
-            var first = Math.Max(rows.Time, Math.Min(_offer.MinFence, rows.Time + MaxFenceLead) + FenceMargin);
+            var first = Math.Max(leaderTime, Math.Min(_offer.MinFence, rows.Time + MaxFenceLead) + FenceMargin);
             store.RaiseIds(rows.Revision - 1, first);
         }
 

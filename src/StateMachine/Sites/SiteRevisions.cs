@@ -16,6 +16,9 @@ public readonly record struct SiteRevisions(long Opened, long Shared, long Links
     /// <summary>A revision after which nothing in this site's offers (<see cref="Handover"/>) has changed.</summary>
     public long Offers { get; init; }
 
+    /// <summary>A revision after which no table's definition and no guard of a shared table has changed.</summary>
+    public long Guards { get; init; }
+
     /// <summary>
     /// Whether a client that has seen this change, and moves to another site, must wait for it there. That holds for a
     /// shared row's metadata in <c>$versions</c>, a table's definition, and this site's identity.

@@ -12,7 +12,7 @@ internal sealed partial class Database
     public StoreStatistics GetStatistics()
     {
         // The outcomes that are stored under idempotency keys.
-        var (outcomes, outcomeBytes) = StoreFormat.ReadOutcomeTotals(this);
+        var (outcomes, outcomeBytes) = StoreFormat.ReadOutcomeTotals(this, OutcomeIndex.Own);
         var stalls = _rocks.Property("rocksdb.db-write-stall-stats");
         var families = Enum.GetValues<Family>();
         return new StoreStatistics

@@ -84,9 +84,9 @@ internal sealed class DatabaseTuning : IDisposable
         // Applying a log entry releases the previous read snapshot. RocksDB then rewrites the bottom-level files whose
         // old data only that snapshot needed. Without this delay it would rewrite every file right after writing it.
         RocksApi.rocksdb_options_set_bottommost_file_compaction_delay(familyOptions, SecondsADay);
-        if (family == Family.Rows)
+        if (family is Family.Rows or Family.Keys)
         {
-            // Most lookups are for rows that are not in the memtables. A filter detects that without a search.
+            // Most lookups are for keys that are not in the memtables. A filter detects that without a search.
             RocksApi.rocksdb_options_set_memtable_prefix_bloom_size_ratio(familyOptions, 0.05);
             RocksApi.rocksdb_options_set_memtable_whole_key_filtering(familyOptions, 1);
         }

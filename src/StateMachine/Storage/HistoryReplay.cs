@@ -140,7 +140,7 @@ public sealed class HistoryReplay : IDisposable
             return;
         }
 
-        var records = _instance.Outcomes;
+        var records = RecordsOf(outcome.Key.Span);
         var key = outcome.Key.ToArray();
         if (records.Find(key) is { } existing)
         {
@@ -149,38 +149,39 @@ public sealed class HistoryReplay : IDisposable
                 return;
             }
 
-            records.Forget(new OutcomeRecordInfo(StoredOutcome.Read(existing).Time, key, existing.Length));
+            records.Forget(OutcomeRecordInfo.Of(key, existing));
         }
 
-        records.Store(key, outcome.Time, outcome.Record.ToArray());
+        records.Store(OutcomeRecordInfo.Of(key, outcome.Record.Span), outcome.Record.ToArray());
         Commit(Position);
     }
 
     /// <summary>
-    /// Removes the outcomes that sort before <paramref name="firstRetained"/> by time and key; all of them if it is
-    /// null.
+    /// Removes the outcomes that come before <paramref name="firstRetained"/> in its index; all but the receipts if it
+    /// is null.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void ForgetBefore(StoredOutcomeRecord? firstRetained)
     {
-        bool IsBeforeFirstRetained(OutcomeRecordInfo record)
+        var (records, end) = (_instance.Outcomes, OutcomeIndex.Own.End);
+        if (firstRetained is { } first)
         {
-            if (firstRetained is not { } first)
-            {
-                return true;
-            }
-
-            return record.Time != first.Time
-                ? record.Time < first.Time
-                : first.Key.Span.SequenceCompareTo(record.Key) > 0;
+            var key = first.Key.ToArray();
+            records = RecordsOf(key);
+            end = records.Find(key) is { } record
+                ? records.Index.KeyOf(OutcomeRecordInfo.Of(key, record) with { Time = first.Time })
+                : records.Index.KeyOf(first.Time, key);
         }
 
-        while (_instance.Outcomes.Oldest() is { } oldest && IsBeforeFirstRetained(oldest))
+        while (records.Oldest() is { } oldest && records.Index.KeyOf(oldest).AsSpan().SequenceCompareTo(end) < 0)
         {
-            _instance.Outcomes.Forget(oldest);
+            records.Forget(oldest);
             Commit(Position);
         }
     }
+
+    private OutcomeRecords RecordsOf(ReadOnlySpan<byte> key) =>
+        key is [(byte)Receipt.KeyPrefix, ..] ? _instance.Receipts : _instance.Outcomes;
 
     /// <summary>Finishes the complete replay of one incremental backup. Another may follow.</summary>
     /// <param name="position">The other store's position.</param>

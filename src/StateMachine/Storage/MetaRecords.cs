@@ -40,6 +40,8 @@ internal static class MetaRecords
 
     public static ReadOnlySpan<byte> OutcomeTotalsKey => "keys"u8;
 
+    public static ReadOnlySpan<byte> ReceiptTotalsKey => "receipts"u8;
+
     public const int SizeLength = 1 + 8 + 8;
     public const int SizesRevisionLength = 1 + 8;
 

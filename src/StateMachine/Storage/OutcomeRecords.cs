@@ -7,8 +7,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// The outcome records in <see cref="Family.Keys"/>, with the changes of the log entry that is being applied.
 /// They are indexed by key and by time:
 /// <code>
-/// 0x01, key                     = record
-/// 0x02, time:u64 (big-endian), key = length of the record:u32 (little-endian)
+/// 0x01, key                = record
+/// a key of an OutcomeIndex = length of the record:u32 (little-endian)
 /// </code>
 /// For one thread.
 /// </summary>
@@ -20,12 +20,7 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class OutcomeRecords : IOutcomeRecords
 {
     private const byte ByKey = 1;
-    private const byte ByTime = 2;
-    private const int TimeLength = 8;
     private const int ReadAheadCount = 64;
-
-    /// <summary>The exclusive end of the index by time.</summary>
-    public static readonly byte[] EndOfTimeIndex = [ByTime + 1];
 
     private readonly Database _database;
     private readonly EntryBatch _batch;
@@ -41,7 +36,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom, the key in the index by
     // time at which the next read starts.
     private readonly Queue<OutcomeRecordInfo> _readAhead = new();
-    private byte[] _nextFrom = [ByTime];
+    private byte[] _nextFrom;
 
     // Whether the entry removed a stored record other than the first of that queue.
     private bool _removedFromMiddle;
@@ -50,14 +45,18 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     private (long Count, long Bytes) _storedTotals;
     private (long Count, long Bytes) _totals;
 
-    public OutcomeRecords(Database database, EntryBatch batch, EntryMemory memory)
+    public OutcomeRecords(Database database, EntryBatch batch, EntryMemory memory, OutcomeIndex index)
     {
         _database = database;
         _batch = batch;
         _memory = memory;
-        _storedTotals = StoreFormat.ReadOutcomeTotals(database);
+        Index = index;
+        _nextFrom = index.Start;
+        _storedTotals = StoreFormat.ReadOutcomeTotals(database, index);
         _totals = _storedTotals;
     }
+
+    public OutcomeIndex Index { get; }
 
     public long Count => _totals.Count;
 
@@ -74,22 +73,22 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         return stored.Found ? stored.Bytes.ToArray() : null;
     }
 
-    public void Store(byte[] key, long time, byte[] record)
+    public void Store(in OutcomeRecordInfo info, byte[] record)
     {
-        var timeKey = TimeIndexKeyOf(time, key);
+        var (key, timeKey) = (info.Key, Index.KeyOf(info));
         Span<byte> length = stackalloc byte[4];
         BinaryPrimitives.WriteInt32LittleEndian(length, record.Length);
         _batch.Put(Family.Keys, KeyOf(key), record);
         _batch.Put(Family.Keys, timeKey, length);
         _changed[key] = _memory.Retain(record);
         _added[timeKey] = record.Length;
-        _earliestAddedTime = Math.Min(_earliestAddedTime, time);
+        _earliestAddedTime = Math.Min(_earliestAddedTime, info.Time);
         _totals = (_totals.Count + 1, _totals.Bytes + record.Length);
     }
 
     public void Forget(in OutcomeRecordInfo record)
     {
-        var timeKey = TimeIndexKeyOf(record.Time, record.Key);
+        var timeKey = Index.KeyOf(record);
         // Usually the oldest record is evicted. One from the middle goes when its key is stored again.
         if (IsFirstOfReadAhead(record))
         {
@@ -122,11 +121,11 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     /// </summary>
     private OutcomeRecordInfo OldestWithAdded(OutcomeRecordInfo? stored)
     {
-        var oldestTimeKey = EndOfTimeIndex;
+        var oldestTimeKey = Index.End;
         var length = 0;
         if (stored is { } first)
         {
-            oldestTimeKey = TimeIndexKeyOf(first.Time, first.Key);
+            oldestTimeKey = Index.KeyOf(first);
             length = first.Length;
         }
 
@@ -139,7 +138,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
             }
         }
 
-        return InfoOf(oldestTimeKey, length);
+        return OutcomeIndex.InfoOf(oldestTimeKey, length);
     }
 
     /// <summary>Adds the counts to the entry's batch, if they changed.</summary>
@@ -149,7 +148,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         {
             Span<byte> record = stackalloc byte[MetaRecords.OutcomeTotalsLength];
             MetaRecords.WriteOutcomeTotals(record, _totals.Count, _totals.Bytes);
-            _batch.Put(Family.Meta, MetaRecords.OutcomeTotalsKey, record);
+            _batch.Put(Family.Meta, Index.TotalsKey, record);
         }
     }
 
@@ -163,8 +162,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
 
         // The read-ahead queue is stale if a record in its middle was removed, or if one was added before its end (with
         // the same time as the last one, but a lower key).
-        var hasRemoved =
-            _removedFromMiddle && _readAhead.Any(one => _removed.Contains(TimeIndexKeyOf(one.Time, one.Key)));
+        var hasRemoved = _removedFromMiddle && _readAhead.Any(one => _removed.Contains(Index.KeyOf(one)));
         if (hasRemoved || _added.Keys.Any(timeKey => timeKey.Span.SequenceCompareTo(_nextFrom) < 0))
         {
             ResetReadAhead();
@@ -188,26 +186,13 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     /// <summary>The storage key of a record.</summary>
     public static byte[] KeyOf(byte[] key) => [ByKey, .. key];
 
-    /// <summary>The key of a record in the index by time.</summary>
-    public static byte[] TimeIndexKeyOf(long time, byte[] key)
-    {
-        var timeKey = new byte[1 + TimeLength + key.Length];
-        timeKey[0] = ByTime;
-        BinaryPrimitives.WriteInt64BigEndian(timeKey.AsSpan(1), time);
-        key.CopyTo(timeKey, 1 + TimeLength);
-        return timeKey;
-    }
-
-    private static OutcomeRecordInfo InfoOf(ReadOnlySpan<byte> timeKey, int length) =>
-        new(BinaryPrimitives.ReadInt64BigEndian(timeKey[1..]), timeKey[(1 + TimeLength)..].ToArray(), length);
-
     private bool IsFirstOfReadAhead(in OutcomeRecordInfo record) =>
         _readAhead.TryPeek(out var first) && first.Time == record.Time && first.Key.AsSpan().SequenceEqual(record.Key);
 
     private void ResetReadAhead()
     {
         _readAhead.Clear();
-        _nextFrom = [ByTime];
+        _nextFrom = Index.Start;
     }
 
     private void ResetChanges()
@@ -226,7 +211,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         {
             while (_readAhead.TryPeek(out var oldest))
             {
-                if (!_removed.Contains(TimeIndexKeyOf(oldest.Time, oldest.Key)))
+                if (!_removed.Contains(Index.KeyOf(oldest)))
                 {
                     return oldest;
                 }
@@ -245,14 +230,14 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     private bool ReadMore()
     {
         // The snapshot 0 means the newest state.
-        using var cursor = new Cursor(_database, Family.Keys, snapshot: 0, _nextFrom, EndOfTimeIndex);
+        using var cursor = new Cursor(_database, Family.Keys, snapshot: 0, _nextFrom, Index.End);
         for (var isValid = cursor.First(); isValid && _readAhead.Count < ReadAheadCount; isValid = cursor.Next())
         {
             Invariant.Holds(
                 cursor.Value.Length == 4,
                 "the index of idempotency records must contain each record's length"
             );
-            _readAhead.Enqueue(InfoOf(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
+            _readAhead.Enqueue(OutcomeIndex.InfoOf(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
             // A key followed by a zero byte is the lowest key after it.
             _nextFrom = [.. cursor.Key, 0];
         }

@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using RaftCluster.StateMachine.Idempotency;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -8,6 +8,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowReader
 {
+    // Each cursor is on the first key at or after the one that was last sought.
+    private (Cursor? Cursor, byte[] Sought, bool IsValid) _ownScan;
+    private (Cursor? Cursor, byte[] Sought, bool IsValid) _receiptScan;
+
     /// <summary>
     /// The outcomes stored since a time, in microseconds since 1970, oldest first. They are read lazily, but a disposed
     /// reader throws at once.
@@ -15,7 +19,41 @@ internal sealed partial class RowReader
     public IEnumerable<StoredOutcomeRecord> OutcomesStoredSince(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        return ScanOutcomes(time);
+        return ScanOutcomes(OutcomeIndex.Own, time);
+    }
+
+    public IEnumerable<StoredOutcomeRecord> ReceiptsStoredSince(long time) => ScanOutcomes(OutcomeIndex.Receipts, time);
+
+    public StoredOutcomeRecord? FindSharedOutcome(long time, long revision)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        return FindIn(OutcomeIndex.Own, ref _ownScan) ?? FindIn(OutcomeIndex.Receipts, ref _receiptScan);
+
+        StoredOutcomeRecord? FindIn(OutcomeIndex index, ref (Cursor? Cursor, byte[] Sought, bool IsValid) scan)
+        {
+            var sought = index.KeyOf(time, [], StoredOutcome.SharedFormat, revision);
+            if (scan.Cursor is null)
+            {
+                scan = (view.OpenCursor(Family.Keys, index.Start, index.End), index.End, false);
+                (_iterators ??= []).Add(scan.Cursor);
+            }
+
+            // Usually the next key is the right one, and a step costs less than a seek.
+            var cursor = scan.Cursor;
+            if (scan.IsValid && cursor.Key.SequenceCompareTo(sought) < 0)
+            {
+                scan.IsValid = cursor.Next();
+            }
+
+            var isBehind = scan.IsValid && cursor.Key.SequenceCompareTo(sought) < 0;
+            if (isBehind || sought.AsSpan().SequenceCompareTo(scan.Sought) < 0)
+            {
+                scan.IsValid = cursor.AtOrAfter(sought);
+            }
+
+            scan.Sought = sought;
+            return scan.IsValid && cursor.Key.StartsWith(sought) ? ReadOutcomeAt(cursor) : null;
+        }
     }
 
     /// <summary>The encoded outcome under an idempotency key; null if there is none.</summary>
@@ -30,14 +68,10 @@ internal sealed partial class RowReader
         return stored.Found ? stored.Bytes.ToArray() : null;
     }
 
-    private IEnumerable<StoredOutcomeRecord> ScanOutcomes(long time)
+    private IEnumerable<StoredOutcomeRecord> ScanOutcomes(OutcomeIndex index, long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var cursor = view.OpenCursor(
-            Family.Keys,
-            OutcomeRecords.TimeIndexKeyOf(time, []),
-            OutcomeRecords.EndOfTimeIndex
-        );
+        var cursor = view.OpenCursor(Family.Keys, index.KeyOf(time, []), index.End);
 
         // The reader closes the cursors that are still open when it is disposed.
         (_iterators ??= []).Add(cursor);
@@ -58,9 +92,7 @@ internal sealed partial class RowReader
     /// <summary>Reads the outcome that the cursor is on in the index by time.</summary>
     private StoredOutcomeRecord ReadOutcomeAt(Cursor cursor)
     {
-        // An index key is a prefix byte, the time, and the idempotency key.
-        var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
-        var key = cursor.Key[(1 + sizeof(long))..].ToArray();
+        var (time, key, _, _, _) = OutcomeIndex.InfoOf(cursor.Key, length: 0);
         using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);
         Expect.That(stored.Found, "each entry in the time index of idempotency keys must have a record");
         return new StoredOutcomeRecord(time, key, stored.Bytes.ToArray());

@@ -113,9 +113,9 @@ internal static class StoreFormat
     /// <summary>
     /// Reads the number of outcomes that are stored under idempotency keys, and the total length of their records.
     /// </summary>
-    public static (long Count, long Bytes) ReadOutcomeTotals(Database database)
+    public static (long Count, long Bytes) ReadOutcomeTotals(Database database, OutcomeIndex index)
     {
-        using var keys = database.Get(Family.Meta, MetaRecords.OutcomeTotalsKey);
+        using var keys = database.Get(Family.Meta, index.TotalsKey);
         return keys.Found ? ParseRecord(database, keys, MetaRecords.ReadOutcomeTotals) : default;
     }
 

@@ -33,8 +33,9 @@ internal sealed class StoreInstance : IDisposable
         _sizes = TableSizes.Open(database, _batch, start.Revision, cleared);
         _changes = new RowChanges(database, _batch, Memory, _sizes, floor, cleared, start.Revision);
         Counts = new CountIndex(database, start.Revision);
-        _outcomes = new OutcomeRecords(database, _batch, Memory);
-        Application = new EntryApplication(_changes, _outcomes, start.Revision);
+        _outcomes = new OutcomeRecords(database, _batch, Memory, OutcomeIndex.Own);
+        Receipts = new OutcomeRecords(database, _batch, Memory, OutcomeIndex.Receipts);
+        Application = new EntryApplication(_changes, _outcomes, Receipts, start.Revision);
         _leaderlessChangesAtFlush = Application.LeaderlessChanges;
     }
 
@@ -69,6 +70,9 @@ internal sealed class StoreInstance : IDisposable
 
     /// <summary>The outcomes stored under idempotency keys.</summary>
     public OutcomeRecords Outcomes => _outcomes;
+
+    /// <summary>The outcomes of requests that other sites received.</summary>
+    public OutcomeRecords Receipts { get; }
 
     public AccessJournal Access { get; }
 
@@ -112,12 +116,14 @@ internal sealed class StoreInstance : IDisposable
         MetaRecords.WritePosition(record, position);
         // Complete adds a part's pending state to the batch. Accept confirms it in memory, once the batch is written.
         _outcomes.Complete();
+        Receipts.Complete();
         _sizes.Complete(position.Revision);
         _batch.Put(Family.Meta, MetaRecords.AppliedKey, record);
         var requiredFormat = StoreFormat.Of(_changes.UsesFormer, _changes.HasProgress);
         _batch.Write(requiredFormat);
         _changes.Accept(position.Revision);
         _outcomes.Accept();
+        Receipts.Accept();
         _sizes.Accept();
     }
 
@@ -159,6 +165,7 @@ internal sealed class StoreInstance : IDisposable
     {
         _changes.Clear();
         _outcomes.Clear();
+        Receipts.Clear();
         _sizes.Clear();
         Memory.Clear();
         _batch.Clear();

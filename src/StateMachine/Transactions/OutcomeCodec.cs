@@ -40,6 +40,12 @@ public static class OutcomeCodec
     public static byte[] Encode(Outcome outcome)
     {
         var writer = new ByteWriter();
+        Write(writer, outcome);
+        return writer.End();
+    }
+
+    internal static void Write(ByteWriter writer, Outcome outcome)
+    {
         writer.U8(Format);
         writer.U8((byte)KindOf(outcome));
         writer.I64(outcome.Revision);
@@ -74,8 +80,6 @@ public static class OutcomeCodec
                 writer.I64(fenced.Fence);
                 break;
         }
-
-        return writer.End();
     }
 
     /// <summary>Reads an outcome.</summary>

@@ -20,7 +20,7 @@ public sealed class ReceiptFormatTests
     [Fact]
     public void Receipt_keeps_its_bytes_in_pages_entries_and_the_store()
     {
-        var stored = new StoredOutcome(9, Request.Hash, Written, IsShared: true);
+        var stored = new StoredOutcome(9, Request.Hash, Written, StoredOutcome.SharedFormat);
 
         Golden.Matches("receipt-page", new Receipt(Request, Written).ForPage());
         Golden.Matches("receipt-entry", Receipt.ForEntry(Golden.Read("receipt-page"), 7, 8));

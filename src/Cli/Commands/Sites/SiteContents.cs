@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
 
@@ -19,12 +20,21 @@ internal sealed record SiteContents(
 
     private const int FormatOfHandovers = 6;
 
+    // Each row with a TTL has a lease too, so reading all could delay a failover by minutes.
+    private const int MaxListedLeases = 10_000;
+    private const int MaxReadLeases = 256;
+
     /// <summary>
     /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
     /// </summary>
     public bool HandsOver { get; private init; }
 
     public IReadOnlyList<ListedLock> GuardingLocks { get; private init; } = [];
+
+    /// <summary>The leases that clients have created, including those of locks.</summary>
+    public IReadOnlyList<LeaseStatus> Leases { get; private init; } = [];
+
+    public bool HasMoreLeases { get; private init; }
 
     /// <summary>The other site's tokens and issuers that this one has revoked, as the check names them.</summary>
     public IReadOnlyList<string> Revoked { get; private init; } = [];
@@ -60,6 +70,11 @@ internal sealed record SiteContents(
         var tokens = (await client.Tokens.ListAsync(stop)).Where(static token =>
             token.Role is not (TokenRole.Site or TokenRole.Replica)
         );
+        var listed = await OrNoneAsync(ListLeasesAsync());
+        var leases = await ForEachAsync(
+            listed.Where(static row => (bool?)JsonNode.Parse(row.Value.Span)!["implicit"] != true).Take(MaxReadLeases),
+            row => client.Leases.GetAsync(long.Parse(row.Key, CultureInfo.InvariantCulture), stop)
+        );
         return new SiteContents(
             name,
             client,
@@ -74,7 +89,17 @@ internal sealed record SiteContents(
         {
             HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
             GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
+            Leases = [.. leases.Select(static one => one.Result).OfType<LeaseStatus>()],
+            HasMoreLeases = listed.Count == MaxListedLeases || leases.Count == MaxReadLeases,
         };
+
+        async Task<IReadOnlyList<Row>> ListLeasesAsync() =>
+            [
+                .. await client
+                    .Table("$leases")
+                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = MaxListedLeases }, cancellation: stop)
+                    .ToListAsync(stop),
+            ];
 
         async Task<IReadOnlyList<ListedLock>> ListGuardingLocksAsync() =>
             [

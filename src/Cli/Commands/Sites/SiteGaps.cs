@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -28,12 +29,6 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
 /// <summary>Finds what one site has and another lacks. A copy never replaces a definition.</summary>
 internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTimeOffset now, CancellationToken stop)
 {
-    /// <summary>How many guards a site offers to another for a failover.</summary>
-    private const int MaxGuards = 1000;
-
-    /// <summary>How long their lock names and prefixes may be together.</summary>
-    private const int MaxGuardBytes = 64 << 10;
-
     /// <summary>These select a subscription's events. Its receiver and its timing may differ between regions.</summary>
     private static readonly string[] _selection = ["table", "prefix", "on", "where", "changed"];
 
@@ -55,6 +50,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             .. source.Subscriptions.Select(OfSubscription),
             .. source.Subscriptions.Select(OfDeadLetters),
             .. OfLocks(),
+            .. OfLeases(),
             OfVersions(),
         ];
         return [.. found.OfType<SiteGap>()];
@@ -136,18 +132,22 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
 
     private List<SiteGap> OfLocks()
     {
-        var (gaps, offered, bytes) = (new List<SiteGap>(), 0, 0L);
+        var (gaps, offered) = (new List<SiteGap>(), 0);
+        var all = source.GuardingLocks.SelectMany(one =>
+            one.Guard.Where(guard => IsShared(guard.Table)).Select(guard => one.Name + guard.Prefix)
+        );
+        var moving = GuardLimit.Fit(all, static text => text).Count;
         var movesGuards = source.HandsOver && target.HandsOver;
         var guardsThere = target.GuardingLocks.ToDictionary(static one => one.Name, static one => one.Guard);
         foreach (var one in source.GuardingLocks)
         {
             var shared = one.Guard.Where(guard => IsShared(guard.Table)).ToList();
             offered += shared.Count;
-            bytes += shared.Sum(guard => Encoding.UTF8.GetByteCount(one.Name + guard.Prefix));
-            if (shared.Count > 0 && (!movesGuards || offered > MaxGuards || bytes > MaxGuardBytes))
+            if (shared.Count > 0 && (!movesGuards || offered > moving))
             {
                 var why = movesGuards
-                    ? $"a failover moves only {MaxGuards} lock guards, or {MaxGuardBytes >> 10} KiB: drop unused ones"
+                    ? $"a failover moves only {GuardLimit.MaxCount} lock guards, or {GuardLimit.MaxBytes >> 10} KiB: "
+                        + "drop unused ones"
                     : "the lock's guards move in a failover only if both sites have state version 9";
                 gaps.Add(new(SiteGap.Missing, $"lock/{one.Name}", why) { ConcernsSharedRows = true });
             }
@@ -161,6 +161,34 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         }
 
         return gaps;
+    }
+
+    private IEnumerable<SiteGap> OfLeases()
+    {
+        var tables = source.Leases.SelectMany(static lease => lease.Rows).Select(static row => row.Table).Distinct();
+        foreach (var table in tables.Where(IsShared))
+        {
+            var why =
+                $"it has rows on clients' leases of {source.Name}, which still expire there and delete them: "
+                + $"after the switch, write the rows again with a lease of {target.Name}";
+            yield return new(SiteGap.Note, $"leases/{table}", why);
+        }
+
+        foreach (
+            var id in source.Leases.Select(static one => one.Id).Intersect(target.Leases.Select(static one => one.Id))
+        )
+        {
+            var why =
+                $"{target.Name} has another lease with this id, which a client that moves there would renew: "
+                + "use --unique-ids";
+            yield return new(SiteGap.Note, FormattableString.Invariant($"lease/{id}"), why);
+        }
+
+        if (source.HasMoreLeases)
+        {
+            var why = $"{source.Name} has too many to check: clients' leases still expire there, and delete their rows";
+            yield return new(SiteGap.Note, "leases", why);
+        }
     }
 
     private SiteGap? OfDeadLetters(SubscriptionStatus subscription) =>

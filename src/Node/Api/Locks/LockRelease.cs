@@ -13,7 +13,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
 {
     /// <summary>A release ends the holder's lease, and so deletes the rows on it.</summary>
     public override Plan Prepare(RequestContext request) =>
-        request.Node.Locks.Queue.Read(release.Name).Row?.Holder is { } holder
+        request.Node.Locks.Queue.Read(release.Name).Row is { Holder: { } holder } row
+        && release.MayRelease(row, holder)
         && request.Node.Sites.CheckLease(holder.Lease, isRenewal: false) is { } standby
             ? Plan.Reject(standby)
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(release)));

@@ -31,6 +31,9 @@ internal sealed record OwnSite(
     byte Format = 1
 )
 {
+    /// <summary>The row rarely changes, but each page between sites reads it several times.</summary>
+    private static volatile Tuple<byte[], OwnSite?>? _lastParsed;
+
     /// <summary>The version of the logic by which this site merges rows: 2 to 4, or null for version 1.</summary>
     /// <remarks>
     /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease. Version 4
@@ -78,10 +81,21 @@ internal sealed record OwnSite(
     public static ReadOnlySpan<byte> Key => "$own"u8;
 
     /// <summary>Reads it; null while this cluster has no name.</summary>
-    public static OwnSite? Read(IRowReader rows) =>
-        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row
-            ? JsonSerializer.Deserialize(row.Value.Span, OwnSiteJson.Default.OwnSite)
-            : null;
+    public static OwnSite? Read(IRowReader rows)
+    {
+        if (rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is not { Value: var value })
+        {
+            return null;
+        }
+
+        if (_lastParsed is not var (json, site) || !value.Span.SequenceEqual(json))
+        {
+            site = JsonSerializer.Deserialize(value.Span, OwnSiteJson.Default.OwnSite);
+            _lastParsed = new(value.ToArray(), site);
+        }
+
+        return site;
+    }
 
     /// <summary>
     /// The identity that a cluster should have under a name. A new or renamed site gets a new id, which is also its

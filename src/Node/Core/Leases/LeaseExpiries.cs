@@ -207,6 +207,8 @@ internal sealed partial class LeaseExpiries
         && lease is { WasKeptAlive: true, IsEnding: false }
         && lease.ExpiresAt > now;
 
+    public long? CreatedOf(long id) => _leases.TryGetValue(id, out var lease) ? lease.Created : null;
+
     public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;
 
     /// <summary>Whether a lease is still there, and still being ended.</summary>

@@ -29,6 +29,15 @@ public sealed partial class LeaseService
         }
     }
 
+    /// <summary>The revision that created a lease; null when this node does not track it.</summary>
+    public long? CreatedOf(long id)
+    {
+        lock (_gate)
+        {
+            return _tenure?.Expiries.CreatedOf(id);
+        }
+    }
+
     /// <summary>The milliseconds that a lease has left, also if this leader has yet to load it.</summary>
     public long RemainingMs(long id, long ttlMs)
     {

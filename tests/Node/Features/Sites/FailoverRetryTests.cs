@@ -2,7 +2,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Client;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Sites;
+using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
@@ -122,7 +125,7 @@ public sealed class FailoverRetryTests : IDisposable
     [Theory]
     [InlineData("eu", "us", FailoverPhase.Stopping)]
     [InlineData("us", "eu", FailoverPhase.Returned)]
-    public async Task Unmarked_retry_waits_while_rows_move(string from, string to, FailoverPhase phase)
+    public async Task Stalled_move_rejects_only_marked_retries(string from, string to, FailoverPhase phase)
     {
         await using var first = await StartAsync(from);
         await using var second = await StartAsync(to);
@@ -138,10 +141,11 @@ public sealed class FailoverRetryTests : IDisposable
         var moving = new KnownFailovers([new("eu", "us", Turn: 1, phase, IsForced: false)], []);
         await ProposeAsync(second, moving.ToConditionalWrite().Then[0]);
 
-        Assert.Equal(503, (await AddAsync(second, "behind")).Status);
+        Assert.Equal(503, (await AddAsync(second, "behind", Retry)).Status);
+        Assert.Equal(200, (await AddAsync(second, "unmarked")).Status);
         Assert.Equal(200, (await AddAsync(second, "new", "Idempotency-Repeat: false")).Status);
         await LinkAsync(first, second);
-        await UntilAsync(async () => (await AddAsync(second, "behind"))["Raft-Replayed"] == "true");
+        await UntilAsync(async () => (await AddAsync(second, "behind", Retry))["Raft-Replayed"] == "true");
     }
 
     [Fact, Long]
@@ -218,22 +222,26 @@ public sealed class FailoverRetryTests : IDisposable
     }
 
     [Fact]
-    public async Task Receipts_stay_within_the_limit_and_out_of_older_pages()
+    public async Task Receipts_have_their_own_limit_and_stay_out_of_older_pages()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us", options => options with { IdempotencyKeys = 2 });
         await ShareAsync(Newest, eu, us);
-        for (var key = 0; key < 5; key++)
+        await us.WriteAsync("PUT", "/v1/kv/own", "", "Idempotency-Key: own");
+
+        // The log's time stands still, as after a clock was ahead, and the keys fall.
+        eu.Consensus.EntryTime = us.Consensus.EntryTime = static () => 1;
+        for (var key = 5; key > 0; key--)
         {
             await AddAsync(eu, $"{key}");
+            await eu.WriteAsync("PUT", "/v1/kv/between", "", $"Idempotency-Key: between-{key}");
         }
 
         await us.SeesAsync("k", """{"n":5}""");
+        Assert.Equal("true", (await us.SendAsync("PUT", "/v1/kv/own", "", "Idempotency-Key: own"))["Raft-Replayed"]);
         using var received = us.Store.Read();
-        Assert.Equal(
-            (2, 0, 5),
-            (received.OutcomesStoredSince(0).Count(), Sent(PageFormats.Fifth), Sent(PageFormats.Sixth))
-        );
+        Assert.Equal(["2", "1"], received.ReceiptsStoredSince(0).Select(static one => Receipt.Of(one).Request.Key));
+        Assert.Equal((0, 5), (Sent(PageFormats.Fifth), Sent(PageFormats.Sixth)));
 
         int Sent(byte format)
         {
@@ -245,6 +253,43 @@ public sealed class FailoverRetryTests : IDisposable
             return SiteChange
                 .ReadAll(builder.ReadLog(1).Changes)
                 .Count(static change => change.Kind == SiteChangeKind.Receipt);
+        }
+    }
+
+    [Fact, Long]
+    public async Task Incremental_backup_restores_the_receipts_and_outcomes_that_remain()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", options => options with { IdempotencyKeys = 2 });
+        await ShareAsync(Newest, eu, us);
+        us.Consensus.EntryTime = static () => 1;
+        await WriteAsync("z", "y");
+        var full = await BackupFiles.FullAsync(us.Store, PathOf("copy"), PathOf("full"));
+        await WriteAsync("c", "b", "a");
+        await BackupFiles.IncrementAsync(us.Store, full.Revision, PathOf("increment"));
+
+        BackupFiles.Unpack(PathOf("full"), PathOf("restored"));
+        BackupFiles.Replay(PathOf("increment"), PathOf("restored"));
+
+        using var restored = RowStore.Open(PathOf("restored"));
+        using var rows = restored.Read();
+        Assert.Equal(
+            ["us-b", "us-a", "b", "a"],
+            rows.OutcomesStoredSince(0)
+                .Concat(rows.ReceiptsStoredSince(0))
+                .Select(static one => Receipt.Of(one).Request.Key)
+        );
+
+        string PathOf(string name) => Path.Combine(_directory, name);
+
+        async Task WriteAsync(params string[] keys)
+        {
+            foreach (var key in keys)
+            {
+                await eu.WriteAsync("PUT", $"{Table}/rows/{key}", "{}", $"Idempotency-Key: {key}");
+                await us.SeesAsync(key, "{}");
+                await AddAsync(us, $"us-{key}");
+            }
         }
     }
 

@@ -1,7 +1,9 @@
 using RaftCluster.Cli;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
@@ -284,7 +286,75 @@ public sealed class FailoverStateTests
     }
 
     [Fact, Long]
-    public async Task Planned_failover_ignores_relayed_guards()
+    public async Task Guards_and_their_drops_follow_the_rows_over_two_relays()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await using var ap = await StartSiteAsync("ap");
+        await using var sa = await StartSiteAsync("sa");
+        await ShareAsync("""{"sites":["eu","us","ap","sa"]}""", eu, us, ap, sa);
+        await LockAsync(eu, "old");
+        await us.WhenRowsAsync(
+            "us has the offer of eu",
+            () => us.RowsOf(SystemTables.Sites).Any(static row => row.Key.Span.SequenceEqual("$offer/eu"u8))
+        );
+        await SeparateAsync(eu, us);
+        await SeparateAsync(eu, sa);
+        await SeparateAsync(ap, us);
+        await eu.WriteAsync("DELETE", "/v1/locks/old?force=true&guard=drop");
+        Assert.Equal(201, await PutAsync(eu, "pay", await LockAsync(eu, "pay")));
+        await us.SeesAsync("pay", "{}");
+
+        await RunAsync(us, $"{FailOver} --force");
+
+        Assert.Equal((201, 412), (await PutAsync(us, "old"), await PutAsync(us, "pay")));
+    }
+
+    [Fact, Long]
+    public async Task Guard_is_dropped_if_that_news_arrives_during_the_failover()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await ShareAsync(Newest, eu, us);
+        await LockAsync(us, "both");
+        await LockAsync(eu, "both");
+        Assert.Equal(201, await PutAsync(eu, "old", await LockAsync(eu, "old")));
+        await us.SeesAsync("old", "{}");
+        await SeparateAsync(eu, us);
+        await eu.WriteAsync("DELETE", "/v1/locks/old?force=true&guard=drop");
+        await eu.WriteAsync("DELETE", "/v1/locks/both?force=true&guard=drop");
+        var moving = new KnownFailovers([new("eu", "us", Turn: 1, FailoverPhase.Stopping, IsForced: false)], []);
+        await ProposeAsync(us, moving.ToConditionalWrite().Then[0]);
+        Assert.Equal("both old", await GuardsAsync(us));
+
+        await LinkAsync(eu, us);
+
+        await UntilAsync(async () => await GuardsAsync(us) == "both");
+    }
+
+    [Fact, Long]
+    public async Task Commands_name_the_leases_and_guards_that_do_not_move()
+    {
+        await using var eu = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await eu.SetAsync("job?ttl=1h", "{}");
+        Assert.DoesNotContain("lease", await RunAsync(us, "site check eu"), StringComparison.Ordinal);
+        await eu.SetAsync($"worker?lease={await LockAsync(eu, "pay")}", "{}");
+        await eu.SendAsync("POST", "/v3/lease/grant", """{"ID":7000,"TTL":3600}""");
+        await us.SendAsync("POST", "/v3/lease/grant", """{"ID":7000,"TTL":3600}""");
+
+        var report = await RunAsync(us, "site check eu");
+
+        Assert.Contains("note     leases/t", report, StringComparison.Ordinal);
+        Assert.Contains("note     lease/7000", report, StringComparison.Ordinal);
+        Assert.Contains("acquire pay with", await RunAsync(eu, "table home t p=us"), StringComparison.Ordinal);
+    }
+
+    [Theory, Long]
+    [InlineData("--no-check")]
+    [InlineData("--force")]
+    public async Task Failover_ignores_outdated_relayed_guards(string option)
     {
         await using var eu = await StartSiteAsync("eu");
         await using var us = await StartSiteAsync("us");
@@ -299,7 +369,7 @@ public sealed class FailoverStateTests
         await us.SeesAsync("e", "{}");
         await us.SeesAsync("a", "{}");
 
-        await RunAsync(us, $"{FailOver} --no-check");
+        await RunAsync(us, $"{FailOver} {option}");
 
         Assert.Empty(await GuardsAsync(us));
     }
@@ -347,6 +417,7 @@ public sealed class FailoverStateTests
         await renewals.SendAsync(new LeaseKeepAliveRequest { ID = eu.RowsOf()[0].Lease });
 
         Assert.Equal("not-home", release.Code);
+        Assert.Equal(409, (await eu.SendAsync("DELETE", "/v1/locks/bare?owner=another")).Status);
         Assert.Contains("is a standby", revocation.Text, StringComparison.Ordinal);
         Assert.Equal(revocation, await renewals.EndAsync());
         Assert.Equal(2, eu.RowsOf().Count);

@@ -395,7 +395,7 @@ internal sealed class ModelStore : IStateMachine
                 .Select(kept => new StoredOutcomeRecord(
                     kept.Time,
                     Encoding.UTF8.GetBytes(kept.Key),
-                    new StoredOutcome(kept.Time, kept.Hash, kept.Outcome).ToRecord()
+                    new StoredOutcome(kept.Time, kept.Hash, kept.Outcome, StoredOutcome.PlainFormat).ToRecord()
                 ));
 
         public IChangeIterator Changes(ChangePosition from) =>

@@ -62,7 +62,7 @@ internal static class BackupContent
 
         // The change log lacks the outcomes of idempotency keys, and the progress of subscriptions. Every outcome that
         // the base backup lacks has the time of the base revision, or a later one.
-        foreach (var outcome in view.OutcomesStoredSince(baseTime))
+        foreach (var outcome in view.OutcomesStoredSince(baseTime).Concat(view.ReceiptsStoredSince(baseTime)))
         {
             encoder.Add(outcome);
             await WriteFullPiecesAsync(writer, encoder, token);
@@ -71,7 +71,7 @@ internal static class BackupContent
         await WriteSubscriptionProgressAsync(writer, encoder, view, token);
 
         // The last record names the oldest outcome, so that a restore discards those before it.
-        encoder.End(OldestOutcome(view));
+        encoder.End(Oldest(view.OutcomesStoredSince(0)), Oldest(view.ReceiptsStoredSince(0)));
         await WriteFullPiecesAsync(writer, encoder, token);
         while (encoder.TryTakeLast(out var piece))
         {
@@ -152,9 +152,9 @@ internal static class BackupContent
         }
     }
 
-    private static StoredOutcomeRecord? OldestOutcome(IRowReader view)
+    private static StoredOutcomeRecord? Oldest(IEnumerable<StoredOutcomeRecord> outcomes)
     {
-        foreach (var outcome in view.OutcomesStoredSince(0))
+        foreach (var outcome in outcomes)
         {
             return outcome;
         }

@@ -9,13 +9,14 @@ namespace RaftCluster.Node.Features.Backups;
 /// size, which may end inside a record. Beside the transactions, an increment has what the change log lacks: the
 /// outcomes that are stored under idempotency keys, and the progress of subscriptions.
 /// <code>
-/// content     = (transaction | outcome | progress) × n, last
+/// content     = (transaction | outcome | progress) × n, [receipt], last
 /// transaction = 1, revision, term, index, time, changes:u32, change × changes
 /// change      = operation:u8, table length:u8, table, key length:u16, key, written (not of a delete)
 ///             | 4, table length:u8, table, start length:u16, start, end length:u16, end, rows, bytes   a cleared range
 /// written     = created, version, lease, content type length:u8, content type, value length:u32, value
 /// outcome     = 2, time, key length:u16, key, record length:u32, record
 /// progress    = 5, part:u8, name length:u16, name, record length:u32, record     after all transactions
+/// receipt     = 6, time, key length:u16, key                                     the oldest receipt that is stored
 /// last        = 3, time, key length:u16, key                                     the oldest outcome that is stored
 ///             | 4                                                                no outcome is stored
 /// </code>
@@ -30,6 +31,7 @@ internal sealed class IncrementEncoder
     public const byte FirstOutcome = 3;
     public const byte NoOutcome = 4;
     public const byte Progress = 5;
+    public const byte FirstReceipt = 6;
 
     // More than a record's numbers, its table's name and its content type need.
     private const int MaxOverhead = 1024;
@@ -109,10 +111,20 @@ internal sealed class IncrementEncoder
         _buffer.Advance(record.Offset);
     }
 
-    /// <summary>Ends the content with the oldest outcome that is still stored.</summary>
-    public void End(StoredOutcomeRecord? first)
+    /// <summary>Ends the content with the oldest outcome and the oldest receipt that are still stored.</summary>
+    public void End(StoredOutcomeRecord? first, StoredOutcomeRecord? firstReceipt = null)
     {
-        var record = Begin(first is null ? NoOutcome : FirstOutcome, first?.Key.Length ?? 0);
+        if (firstReceipt is not null)
+        {
+            AddFirst(FirstReceipt, firstReceipt);
+        }
+
+        AddFirst(first is null ? NoOutcome : FirstOutcome, first);
+    }
+
+    private void AddFirst(byte kind, StoredOutcomeRecord? first)
+    {
+        var record = Begin(kind, first?.Key.Length ?? 0);
         if (first is { } oldest)
         {
             record.I64(oldest.Time);

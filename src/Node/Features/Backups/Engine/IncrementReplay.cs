@@ -23,6 +23,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private byte[] _piece = [];
     private int _offsetInPiece;
     private readonly byte[] _number = new byte[sizeof(long)];
+    private StoredOutcomeRecord? _firstReceipt;
 
     /// <summary>
     /// Whether the store already has later log entries than the increment. Some entries make no revision, so another
@@ -65,6 +66,9 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                         break;
                     case IncrementEncoder.Outcome:
                         ReplayOutcome();
+                        break;
+                    case IncrementEncoder.FirstReceipt:
+                        _firstReceipt = new StoredOutcomeRecord(ReadInt64(), ReadKey(), default);
                         break;
                     case IncrementEncoder.Progress:
                         ReplayProgress();
@@ -147,6 +151,11 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
 
         // The usual case: the store drops the outcomes that the node had dropped, and takes the header's position.
         target.ForgetBefore(firstOutcome);
+        if (_firstReceipt is not null)
+        {
+            target.ForgetBefore(_firstReceipt);
+        }
+
         target.End(header.Position, header.OldestRevision);
     }
 

@@ -15,6 +15,9 @@ internal static class MovedRetry
     /// </summary>
     private const long Overlap = 10 * TimeSpan.MicrosecondsPerSecond;
 
+    /// <summary>An unmarked write is usually a first attempt, so it proceeds after this long in any case.</summary>
+    private static readonly TimeSpan _maxUnmarkedWait = TimeSpan.FromSeconds(2);
+
     /// <summary>The failover whose other site a write with an idempotency key must wait for; null for none.</summary>
     public static SiteFailover? FindFailover(RequestContext request)
     {
@@ -95,8 +98,11 @@ internal static class MovedRetry
     {
         // A read of any row adds that site's position to the request's session.
         var channel = channelTo(new HomeRoute(table, "-"u8.ToArray(), DefinitionRevision: 0));
-        var seen = request.Options.OtherSites;
-        using var deadline = Deadline.Start(request.Options.Wait / 2, request.Node.Time);
+        var (node, options) = (request.Node, request.Options);
+        var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
+        var isMarked = SiteAttempts.IsRetry(request);
+        var limit = isMarked || timeout / 2 < _maxUnmarkedWait ? timeout / 2 : _maxUnmarkedWait;
+        using var deadline = Deadline.Start(limit, node.Time);
         var reply = await channel.QueryRowAsync(site, withVersion: false, deadline);
 
         // Once the failback has ended, this site must serve without the other one.
@@ -105,8 +111,15 @@ internal static class MovedRetry
                 ? HomeWrite.HomeUnavailableError(
                     $"during a failover, this write must wait for the site {site.Name}, {reply.Why}; nothing was done"
                 )
-                : await request.Node.Sites.Sessions.WaitAsync(request, [table]);
-        request.Options.OtherSites = seen;
-        await (problem is null ? channel.RespondLocallyAsync() : request.RejectAsync(problem));
+                : await node.Sites.Sessions.WaitAsync(request, [table], limit - Waited());
+        (options.OtherSites, options.Wait) = (seen, timeout - Waited());
+        var isInterrupted = request.Aborted.IsCancellationRequested || node.Health.Ending.IsCancellationRequested;
+        await (
+            problem is not null && (isMarked || isInterrupted || !request.IsStillAuthorized)
+                ? request.RejectAsync(problem)
+                : channel.RespondLocallyAsync()
+        );
+
+        TimeSpan Waited() => TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(startedAt).Ticks, limit.Ticks));
     }
 }

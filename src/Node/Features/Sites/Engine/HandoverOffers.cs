@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
@@ -13,10 +15,13 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal sealed class HandoverOffers(LocalSite local)
 {
-    /// <summary>Three full lists of guards and one of subscriptions are shorter, however they are escaped.</summary>
+    /// <summary>A site's own lists always fit, however they are escaped. Relayed ones get the rest.</summary>
     private const int MaxBytes = 2 << 20;
 
-    private readonly ConcurrentDictionary<string, (long Revision, string? Text)> _built = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<
+        string,
+        (long Revision, (long Time, long Revision) AsOf, string? Text)
+    > _built = new(StringComparer.Ordinal);
 
     /// <summary>Stores the offer in a head, if it differs from the stored one.</summary>
     public static async Task StoreAsync(LocalSite local, SiteRow site, PageHead head, CancellationToken stop)
@@ -36,11 +41,18 @@ internal sealed class HandoverOffers(LocalSite local)
             {
                 return;
             }
-        }
 
-        if (offer.Length > MaxBytes || !IsValid(offer))
-        {
-            throw new LinkException(LinkReason.Malformed, "the remote site reports invalid lock guards");
+            if (offer.Length > MaxBytes || !IsValid(offer))
+            {
+                throw new LinkException(LinkReason.Malformed, "the remote site reports invalid lock guards");
+            }
+
+            // During a failover the old offer stays, so that the standby's first one shows which guards it has dropped.
+            var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site.Name), rows.Position.Revision));
+            if (offer.Length == 0 ? state.Since > 0 : !IsNews(rows, Handover.Read(offer), stored.Span))
+            {
+                return;
+            }
         }
 
         await local.StoreOfferAsync(
@@ -57,10 +69,30 @@ internal sealed class HandoverOffers(LocalSite local)
         if (!_built.TryGetValue(site, out var offer) || offer.Revision < local.Store.SiteRevisions.Offers)
         {
             using var rows = local.Store.Read();
-            _built[site] = offer = (rows.Position.Revision, Build(rows, site));
+
+            // A new position for unchanged guards would make the sites store each other's offers without end.
+            var at = rows.Position;
+            var asOf = offer.AsOf.Revision < local.Store.SiteRevisions.Guards ? (at.Time, at.Revision) : offer.AsOf;
+            _built[site] = offer = (at.Revision, asOf, Build(rows, site, asOf));
         }
 
         return offer.Text;
+    }
+
+    private static bool IsNews(IRowReader rows, Handover offer, ReadOnlySpan<byte> stored)
+    {
+        if (stored.IsEmpty)
+        {
+            // An empty list matters only if it can replace an older one.
+            var offers = KeyRange.Prefix(Handover.OfferPrefix.ToArray());
+            return offer is not { MinFence: 0, Guards.IsEmpty: true, Relayed.IsEmpty: true }
+                || rows.Range(SystemTables.Sites, offers, rows.Position.Revision).Any();
+        }
+
+        // The nodes of a site give different positions for the same guards.
+        var known = Handover.Read(stored).Own.AsOf;
+        return offer.Own.AsOf.CompareTo(known) > 0
+            || !stored.SequenceEqual((offer with { Own = offer.Own with { AsOf = known } }).ToJson());
     }
 
     /// <summary>The state machine parses an offer, and uses its locks' names as keys.</summary>
@@ -68,13 +100,12 @@ internal sealed class HandoverOffers(LocalSite local)
     {
         try
         {
-            return Handover.Read(offer)
-                    is {
-                        Guards.Length: <= Handover.MaxListed,
-                        Relayed.Length: <= Handover.MaxListed,
-                        MinFence: >= 0
-                    } read
-                && read.Guards.Concat(read.Relayed)
+            var read = Handover.Read(offer);
+            var lists = read.Relayed.Add(read.Own);
+            return read.MinFence >= 0
+                && lists.All(static list => list is { Guards.Length: <= Handover.MaxListed, Hops: >= 0 })
+                && lists
+                    .SelectMany(static list => list.Guards)
                     .All(static one =>
                         Encoding.UTF8.GetByteCount(one.Lock) is > 0 and <= FieldLimits.MaximumKeyLength
                         && one.Guard.Table != TableNames.KeyValue
@@ -89,7 +120,7 @@ internal sealed class HandoverOffers(LocalSite local)
         }
     }
 
-    private string? Build(IRowReader rows, string site)
+    private string? Build(IRowReader rows, string site, (long Time, long Revision) asOf)
     {
         var revision = rows.Position.Revision;
         var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site), revision));
@@ -106,25 +137,17 @@ internal sealed class HandoverOffers(LocalSite local)
             .ToList();
         var listed = Handover.Fit(guards);
 
-        // This site may be unreachable by the time of a failover, so it always relays. If not all guards fit, those of
-        // a site that the receiver has taken over go first.
-        var failovers = KnownFailovers.Read(rows);
-        var relayed = tables
-            .Values.SelectMany(static sites => sites)
-            .Except([site])
-            .OrderByDescending(third => failovers.HasTakenOver(site, third))
-            .ThenBy(static third => third, StringComparer.Ordinal)
-            .SelectMany(third =>
-                Handover
-                    .Of(rows.Get(SystemTables.Sites, Handover.OfferKey(third), revision))
-                    .Guards.Select(one => one with { Site = third })
-            )
-            .Where(one => tables.ContainsKey(one.Guard.Table));
+        var isPartial = guards.Count > listed.Length;
         var offer = state with
         {
-            Guards = listed,
-            Relayed = Handover.Fit(relayed),
-            IsPartial = guards.Count > listed.Length,
+            Own = new GuardList
+            {
+                AsOf = asOf,
+                Tables = isPartial ? [] : [.. tables.Keys.Take(Handover.MaxListed)],
+                Guards = listed,
+            },
+            Relayed = [.. FindRelayed(rows, site, tables)],
+            IsPartial = isPartial,
             Subscriptions =
                 state.Since == 0
                     ? []
@@ -135,10 +158,48 @@ internal sealed class HandoverOffers(LocalSite local)
                             .Select(NameOf),
                     ],
         };
-        return offer is { MinFence: 0, Guards.IsEmpty: true, Relayed.IsEmpty: true }
-            ? null
-            : Encoding.UTF8.GetString(offer.ToJson());
+        var json = offer.ToJson();
+        while (json.Length > MaxBytes && !offer.Relayed.IsEmpty)
+        {
+            offer = offer with { Relayed = offer.Relayed[..^1] };
+            json = offer.ToJson();
+        }
+
+        // Third sites may relay an older list, which an empty one must replace.
+        var hasThirdSites = tables.Values.Any(static sites => sites.Length > 2);
+        return !hasThirdSites && offer is { MinFence: 0, Guards.IsEmpty: true } ? null : Encoding.UTF8.GetString(json);
 
         static string NameOf(Row row) => Encoding.UTF8.GetString(row.Key.Span);
+    }
+
+    /// <summary>
+    /// This site may be unreachable by the time of a failover, so it always relays. In case not all lists fit, those of
+    /// a site that the receiver has taken over go first.
+    /// </summary>
+    /// <param name="tables">The tables that are shared with the receiver, and their sites.</param>
+    private static IEnumerable<GuardList> FindRelayed(
+        IRowReader rows,
+        string receiver,
+        Dictionary<string, ImmutableArray<string>> tables
+    )
+    {
+        var (self, failovers) = (OwnSite.Read(rows)?.Name, KnownFailovers.Read(rows));
+        var thirds = tables
+            .Values.SelectMany(static sites => sites)
+            .Where(site => site != receiver && site != self)
+            .Distinct()
+            .ToList();
+
+        // The limit on hops ends a list that only circulates, such as that of a site which was replaced.
+        return thirds
+            .SelectMany(third =>
+                Handover.Of(rows.Get(SystemTables.Sites, Handover.OfferKey(third), rows.Position.Revision)).Lists(third)
+            )
+            .Where(list => list.Hops < thirds.Count && thirds.Contains(list.Site!))
+            .Select(list => list.Only(tables.ContainsKey) with { Hops = list.Hops + 1 })
+            .GroupBy(static list => list.Site!)
+            .OrderByDescending(lists => failovers.HasTakenOver(receiver, lists.Key))
+            .ThenBy(static lists => lists.Key, StringComparer.Ordinal)
+            .SelectMany(static lists => GuardList.Newest(lists));
     }
 }
