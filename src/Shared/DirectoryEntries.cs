@@ -6,15 +6,13 @@ namespace RaftCluster.Shared;
 /// <summary>Renames, deletes and syncs the entries of a directory, with the same result on every platform.</summary>
 internal static partial class DirectoryEntries
 {
-    private const int MaxAttempts = 100;
-
     // The errno EINVAL.
     private const int InvalidArgument = 22;
 
     // FILE_FLAG_BACKUP_SEMANTICS, without which Windows opens no directory.
     private const FileOptions OpensDirectory = (FileOptions)0x02000000;
 
-    private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _retryLimit = TimeSpan.FromSeconds(5);
 
     // ERROR_INVALID_FUNCTION, ERROR_INVALID_HANDLE, ERROR_NOT_SUPPORTED and ERROR_INVALID_PARAMETER.
     private static readonly int[] _lacksSyncOnWindows = [1, 6, 50, 87];
@@ -27,16 +25,22 @@ internal static partial class DirectoryEntries
     /// </summary>
     public static void RetryWhileInUse(Action change)
     {
-        for (var attempt = 1; ; attempt++)
+        // Windows does not signal that a file was closed, so this polls. The last attempt reports its failure.
+        if (!OperatingSystem.IsWindows() || !SpinWait.SpinUntil(TryChange, _retryLimit))
+        {
+            change();
+        }
+
+        bool TryChange()
         {
             try
             {
                 change();
-                return;
+                return true;
             }
-            catch (Exception failed) when (OperatingSystem.IsWindows() && IsInUse(failed) && attempt < MaxAttempts)
+            catch (Exception failed) when (IsInUse(failed))
             {
-                Thread.Sleep(_retryDelay);
+                return false;
             }
         }
     }

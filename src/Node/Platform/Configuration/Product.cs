@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Reflection;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -27,7 +28,8 @@ internal static class Product
             Path.PathSeparator,
             StringSplitOptions.RemoveEmptyEntries
         );
-        if (folders.Any(folder => File.Exists(Path.Combine(folder, name))))
+        var file = OperatingSystem.IsWindows() ? name + ".exe" : name;
+        if (folders.Any(folder => File.Exists(Path.Combine(folder, file))))
         {
             return name;
         }
@@ -35,8 +37,8 @@ internal static class Product
         var program = Environment.ProcessPath ?? name;
         // If the node runs as "dotnet raftcluster-node.dll", the process is dotnet, and the command needs the DLL too.
         return Path.GetFileNameWithoutExtension(program) == "dotnet"
-            ? $"{program} {Path.Combine(AppContext.BaseDirectory, name + ".dll")}"
-            : program;
+            ? $"{PathText.Quote(program)} {PathText.Quote(Path.Combine(AppContext.BaseDirectory, name + ".dll"))}"
+            : PathText.Quote(program);
     }
 
     private static DateTimeOffset ReadStart()
