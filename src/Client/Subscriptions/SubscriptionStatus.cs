@@ -34,7 +34,7 @@ public sealed record SubscriptionStatus(
     /// <summary>The name of the token that owns it; null for none.</summary>
     public string? Owner { get; init; }
 
-    /// <summary>Why it is paused or lost.</summary>
+    /// <summary>Why it is paused or lost, or is active but blocked by failing keys.</summary>
     public string? Reason { get; init; }
 
     /// <summary>The events that the leader has read and that are not finished.</summary>

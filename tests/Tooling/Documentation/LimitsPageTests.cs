@@ -82,6 +82,7 @@ public sealed class LimitsPageTests
         ["subscriptions of a cluster"] = SubscriptionManager.MaxSubscriptions,
         ["events in a `take` or a webhook request"] = WorkerRequests.MaxEvents,
         ["unfinished events in a subscription's window"] = EventWindow.MaxEvents,
+        ["keys that wait for a retry"] = EventWindow.MaxWaitingKeys,
         ["dead letters of a subscription"] = DeadLetters.MaxCount,
         ["size of one owner's dead letters"] = DeadLetters.MaxBytes,
         ["`concurrency` of a webhook"] = PushInput.MaxConcurrency,

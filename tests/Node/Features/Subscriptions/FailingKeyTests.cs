@@ -83,6 +83,34 @@ public sealed class FailingKeyTests : IAsyncLifetime
         Assert.Equal(["00000", "00001", "00002"], (await _node.DrainAsync(3)).Select(one => one.Text("key")));
     }
 
+    [Fact, Long]
+    public async Task More_failing_keys_than_a_window_has_events_block_no_other()
+    {
+        await _node.SubscribeAsync();
+        for (var failed = 0; failed <= EventWindow.MaxEvents; )
+        {
+            var puts = Enumerable
+                .Range(failed, 1000)
+                .Select(at => $$"""{"op":"put","table":"kv","key":"bad/{{at}}","value":"1"}""");
+            await _node.ExpectAsync(200, "POST", "/v1/txn?wait=2m", $$"""{"then":[{{string.Join(',', puts)}}]}""");
+            for (var written = failed + 1000; failed < written; )
+            {
+                var taken = await _node.TakeAsync(1000);
+                await _node.FailAsync(taken, after: "1h");
+                failed += taken.Ids.Length;
+            }
+        }
+
+        _node.Consensus.Lead();
+        await _node.PutAsync("bad/0", "2");
+        await _node.PutAsync("good", "1");
+
+        Assert.Equal(["insert good"], (await _node.DrainAsync(1)).Select(Show));
+        await _node.AwaitStatusAsync("retrying", "11000");
+        await _node.ExpectAsync(200, "POST", $"{TestWorker.Path}/resume");
+        Assert.Equal(["insert bad/0"], (await _node.TakeAsync(1)).Shown);
+    }
+
     [Fact]
     public async Task Done_for_an_event_that_became_a_dead_letter_is_rejected()
     {

@@ -125,6 +125,46 @@ public sealed class WindowBudgetTests
     }
 
     [Fact]
+    public void Failing_keys_use_spare_memory_and_then_report_the_block()
+    {
+        var pool = new MemoryBudget("windows", 64 << 20);
+        var ledger = new Ledger(new SubscriptionDefinition(), _start, new FakeTimeProvider(), new WindowBudget(pool));
+        ledger.RecordWorker();
+        var failed = 0;
+        while (!ledger.Window.IsFull)
+        {
+            Assert.Null(ledger.BlockReason);
+            var position = new EventPosition(++failed, 0);
+            ledger.Window.Add(position, FactsOf((ulong)failed, keyLength: 1000));
+            Assert.Null(ledger.Settle(ledger.Claim(1).Claim, [new WorkerVerdict(position, IsDone: false)], out _));
+        }
+
+        Assert.InRange(failed, EventWindow.MaxEvents + 1, EventWindow.MaxWaitingKeys);
+        Assert.InRange(pool.Used, 0, pool.Maximum / 2);
+        Assert.NotNull(ledger.BlockReason);
+        ledger.Resume();
+        Assert.Null(ledger.BlockReason);
+        Assert.Equal(0, ledger.Window.Lanes.WaitingKeyBytes);
+    }
+
+    [Fact]
+    public void Parked_lanes_that_fill_the_pool_can_still_be_read()
+    {
+        var saved = new SubscriptionProgress(1, new EventPosition(9, 0))
+        {
+            Parked = [.. Enumerable.Range(0, 1000).Select(lane => new ParkedLane((ulong)lane, new(3, 0)))],
+        };
+        var window = new EventWindow(saved, laneRule: 0, new WindowBudget(new MemoryBudget("windows", 128 << 10)))
+        {
+            HasConsumers = true,
+        };
+
+        Read(window, new ulong[8], slice: 2);
+
+        Assert.Equal(2, window.Lanes.ChangesOf(0));
+    }
+
+    [Fact]
     public void Lanes_that_were_parked_under_another_order_are_read_again()
     {
         var saved = new SubscriptionProgress(1, new EventPosition(9, 0)) { Parked = [new(7, new(3, 0))], LaneRule = 1 };

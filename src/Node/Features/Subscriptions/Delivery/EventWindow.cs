@@ -25,8 +25,14 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </remarks>
 internal sealed partial class EventWindow
 {
-    /// <summary>The maximum number of unfinished events that are read from the change log.</summary>
+    /// <summary>The maximum number of unfinished events in memory, besides those that wait for a retry.</summary>
     public const int MaxEvents = 10_000;
+
+    /// <summary>
+    /// The maximum number of keys that wait for a retry. A snapshot of the progress lists them all in one log entry,
+    /// which this keeps to a few MiB.
+    /// </summary>
+    public const int MaxWaitingKeys = 120_000;
 
     public const int MaxBytes = 8 << 20;
 
@@ -109,8 +115,16 @@ internal sealed partial class EventWindow
     /// <summary>The oldest revision that is still needed: by the oldest change, the reader, or a parked lane.</summary>
     public long Next => Math.Min((Oldest?.Position ?? _readUpTo).Revision, Parked.OldestRevision);
 
+    /// <summary>Whether failed events fill the window, so that the events of other keys are not read.</summary>
+    public bool IsBlockedByFailures => IsLoaded && Lanes.Ready == 0 && 2 * Lanes.Waiting > _changes.Count && IsAtLimit;
+
+    // Events that wait for a retry have a limit of their own, so that they leave the window to the other keys. Parked
+    // lanes count only against the pool: their memory is freed by reading, so they must not prevent it.
     private bool IsAtLimit =>
-        _changes.Count >= MaxEvents || Bytes >= MaxBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
+        _changes.Count - Lanes.Waiting >= MaxEvents
+        || _eventBytes - ((long)EventBytes * Lanes.Waiting) - Lanes.WaitingKeyBytes >= MaxBytes
+        || Lanes.Waiting >= MaxWaitingKeys
+        || _budget?.MayGrow(_eventBytes, HasConsumers) == false;
 
     public PendingEvent? Find(EventPosition position) =>
         _changes.GetValueOrDefault(position) ?? _letters.GetValueOrDefault(position);
@@ -174,7 +188,7 @@ internal sealed partial class EventWindow
         foreach (var (lane, hasFailed) in Lanes.Backlogs(longerThan: 2 * LaneEvents))
         {
             // The number of parked lanes is limited too.
-            if (Parked.Count >= MaxEvents && !Parked.Contains(lane))
+            if (Parked.Count >= MaxWaitingKeys && !Parked.Contains(lane))
             {
                 continue;
             }

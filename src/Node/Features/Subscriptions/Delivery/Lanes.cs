@@ -25,6 +25,12 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
     /// <summary>How many events can be handed out now.</summary>
     public int Ready => _ready.Count;
 
+    /// <summary>How many lanes wait for a retry, or have no attempts left.</summary>
+    public int Waiting => _delayed.Count;
+
+    /// <summary>The total length of the keys of those lanes' first events.</summary>
+    public long WaitingKeyBytes { get; private set; }
+
     /// <summary>Puts an event at the end of its lane.</summary>
     public void Add(PendingEvent pending)
     {
@@ -158,9 +164,11 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
             return [];
         }
 
+        // Each request repeats this search, so it must not visit a whole backlog of retries.
+        var heads = _ready.Take(EventWindow.MaxEvents);
         return !IsUntried(first) || maxCount == 1
             ? [first]
-            : [.. _ready.SelectMany(head => Untried(_lanes[head.Metadata!.Lane])).Take(maxCount)];
+            : [.. heads.SelectMany(head => Untried(_lanes[head.Metadata!.Lane])).Take(maxCount)];
     }
 
     // An event that was only rate-limited counts as untried. Skipping a tried event would break the order.
@@ -169,6 +177,9 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
 
     private static bool IsUntried(PendingEvent pending) =>
         pending is { Attempts: 0, IsSentAlone: false, Due: not PendingEvent.Never };
+
+    private static int WaitingKeyBytesOf(PendingEvent head) =>
+        head.Due == PendingEvent.AtOnce ? 0 : head.Metadata!.Key.Length;
 
     private static int ByPosition(PendingEvent left, PendingEvent right) => left.Position.CompareTo(right.Position);
 
@@ -182,6 +193,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         if (lane.Claimed == 0 && lane.Events.TryPeek(out var head))
         {
             _ = (head.Due == PendingEvent.AtOnce ? _ready : _delayed).Remove(head);
+            WaitingKeyBytes -= WaitingKeyBytesOf(head);
         }
     }
 
@@ -201,6 +213,7 @@ internal sealed class Lanes(Action<PendingEvent> onSet)
         else if (lane.Claimed == 0)
         {
             _ = (head.Due == PendingEvent.AtOnce ? _ready : _delayed).Add(head);
+            WaitingKeyBytes += WaitingKeyBytesOf(head);
         }
     }
 

@@ -105,6 +105,12 @@ internal sealed partial class Ledger
     /// <summary>Why it is paused; null when it is not.</summary>
     public string? PauseReason { get; private set; }
 
+    /// <summary>Why it reads no new events although it is not paused; null if it does.</summary>
+    public string? BlockReason =>
+        Window.HasConsumers && Window.IsBlockedByFailures
+            ? "too many keys are waiting for a retry, so other keys wait too: fix the failures, and resume it"
+            : null;
+
     /// <summary>The number of the newest claim of a worker.</summary>
     public long LastClaim { get; private set; }
 

@@ -32,7 +32,7 @@ internal static class StatusBuilder
             Definition = JsonElement.Parse(subscription.DefinitionJson),
             Owner = subscription.Owner.Token,
             State = ledger.PauseReason is null ? SubscriptionState.Active : SubscriptionState.Paused,
-            Reason = ledger.PauseReason,
+            Reason = ledger.PauseReason ?? ledger.BlockReason,
             Next = next,
             Lag = new SubscriptionLag(revisionsBehind, seconds),
             Open = events.Count(),

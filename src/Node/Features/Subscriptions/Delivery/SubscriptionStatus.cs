@@ -26,7 +26,7 @@ internal sealed record SubscriptionStatus
 
     public required SubscriptionState State { get; init; }
 
-    [Described("Why the subscription is not active.")]
+    [Described("Why the subscription is paused or lost, or is active but blocked by failing keys.")]
     public string? Reason { get; init; }
 
     [Described("The oldest revision with unfinished events, or else the first that was not read.")]

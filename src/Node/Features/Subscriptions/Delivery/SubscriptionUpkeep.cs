@@ -21,6 +21,7 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
     // What was logged already, so that it is not logged at every tick.
     private string? _loggedReason;
     private bool _hasLoggedDiscard;
+    private bool _hasLoggedBlock;
 
     /// <summary>Triggers the periodic work: handling timeouts, and saving what has changed.</summary>
     /// <param name="savesPosition">Whether to save even if only the position has moved, and to run the checks.</param>
@@ -47,6 +48,7 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
                 PauseIfInvalidAndLog();
                 LogIfProgressDiscarded();
                 subscription.Ledger.Change(IsolateFailingKeys);
+                LogIfBlocked();
             }
 
             // Change also ends the claims that have expired, and makes due retries ready.
@@ -116,6 +118,20 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
             _hasLoggedDiscard = true;
             LogForgotten(services.Log, subscription.Name);
         }
+    }
+
+    /// <summary>Logs that failing keys block the others, and again only after no key has been waiting.</summary>
+    private void LogIfBlocked()
+    {
+        var (reason, waiting) = subscription.Ledger.Use(static ledger =>
+            (ledger.BlockReason, ledger.Window.Lanes.Waiting)
+        );
+        if (reason is not null && !_hasLoggedBlock)
+        {
+            LogStopped(services.Log, subscription.Name, "blocked", reason);
+        }
+
+        _hasLoggedBlock = waiting > 0 && (_hasLoggedBlock || reason is not null);
     }
 
     [LoggerMessage(1452, LogLevel.Warning, "subscription {Name} is {State}: {Reason}")]

@@ -39,6 +39,9 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     public bool MayGrow(long bytes, bool hasConsumers) =>
         (IsSmall: bytes < SmallWindow, hasConsumers) switch
         {
+            // Only events that wait for a retry make a window this large. They leave half of the pool to the others.
+            _ when bytes >= EventWindow.MaxBytes && pool.Available <= Total / 2 => false,
+
             // A large window leaves the last quarter free, and as much again as it has itself, so that it can't take
             // the memory of the others. Alone in a pool of 16 MiB it stops at 6 MiB, which leaves 4 + 6 free.
             (IsSmall: false, hasConsumers: true) => bytes < AvailableBeforeLastQuarter,
