@@ -49,6 +49,9 @@ public sealed class SampleTests
     [Fact]
     public Task RxDB_visits_no_note_that_only_waits() => RunRxDbAsync("backlog.js");
 
+    [Fact, Long]
+    public Task RxDB_keeps_users_and_prefixes_apart_and_resumes_a_download() => RunRxDbAsync("sharing.js");
+
     private static async Task RunRxDbAsync(string script)
     {
         var package = Path.Combine(Repository.Root, "clients/typescript");

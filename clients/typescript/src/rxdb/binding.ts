@@ -1,12 +1,16 @@
 // RxDB pushes each document of a collection to each of its replications. So a collection belongs to one table and
 // prefix, or private rows would reach a shared list, and one user's rows the next user.
-import { createRevision, getPrimaryKeyOfInternalDocument, now, type RxCollection } from 'rxdb'
+import { addRxPlugin, createRevision, getPrimaryKeyOfInternalDocument, now, type RxCollection } from 'rxdb'
 import { onAbort } from '../calls/time.js'
 import type { Row } from './types.js'
 
 interface Run {
   rows: string
   user: string | undefined
+  /** Whether the recorded user stays if this run knows none. */
+  keepsUser?: boolean
+  /** Is called, and may throw, if these rows were last replicated for another user. */
+  onOtherUser?: () => void
 }
 
 interface Binding {
@@ -16,13 +20,26 @@ interface Binding {
 
 const running = new WeakMap<RxCollection<Row>, { rows: string, signal: AbortSignal }[]>()
 
+// A collection may be removed in a run that never replicates it. RxDB rejects a plugin's name if a second copy of
+// this module has used it.
+addRxPlugin({
+  name: `raftcluster-${Math.random()}`, rxdb: true,
+  hooks: { createRxCollection: { after: ({ collection }) => track(collection as RxCollection<Row>) } },
+})
+
+function track(collection: RxCollection<Row>): void {
+  if (running.has(collection)) return
+  running.set(collection, [])
+  collection.onRemove.push(() => unbind(collection))
+}
+
 const errorOf = ({ name }: RxCollection<Row>, bound: string, rows: string) => new Error(
   `The collection ${name} belongs to ${bound}, and its documents would be copied to ${rows}. `
   + 'Use one collection for each prefix and one database for each user, or set copyDocuments.')
 
 /** Throws if a replication with other rows is running. This one counts as running until its signal aborts. */
 export function bindRunning(collection: RxCollection<Row>, rows: string, signal: AbortSignal, copies: boolean): void {
-  if (!running.has(collection)) collection.onRemove.push(() => unbind(collection))
+  track(collection)
   const others = running.get(collection)?.filter(other => !other.signal.aborted) ?? []
   const other = others.find(other => other.rows !== rows)
   if (other && !copies) throw errorOf(collection, other.rows, rows)
@@ -31,7 +48,7 @@ export function bindRunning(collection: RxCollection<Row>, rows: string, signal:
 
 /**
  * Throws if another tab replicates the collection with other rows. Otherwise this tab counts as one that does, until
- * the signal aborts. A page without TLS has no Web Locks, and nothing is checked there.
+ * the signal aborts. A page without TLS has no Web Locks, and relies on `checkStored`.
  */
 export async function bindTab(collection: RxCollection<Row>, rows: string, signal: AbortSignal, copies: boolean) {
   const { multiInstance, name, token } = collection.database
@@ -56,10 +73,24 @@ export async function bindStored(collection: RxCollection<Row>, run: Run, copies
     const isEmpty = !await collection.findOne().exec()
     if (bound.length > 0 && !isEmpty && !copies) throw errorOf(collection, bound.join(' and '), rows)
     bound = [...isEmpty && !copies ? [] : bound, rows]
-  } else if (user === stored.binding.user) {
+  } else if (user === stored.binding.user || (user === undefined && run.keepsUser)) {
     return
+  } else if (user !== undefined && stored.binding.user !== undefined) {
+    run.onOtherUser?.()
   }
   if (!await stored.replace({ rows: bound, user })) return bindStored(collection, run, copies)
+}
+
+/** Throws if another tab has found the collection empty, and has bound it to other rows since `bindStored`. */
+export async function checkStored(collection: RxCollection<Row>, rows: string): Promise<void> {
+  const bound = (await read(collection)).binding.rows
+  if (bound.length > 0 && !bound.includes(rows)) throw errorOf(collection, bound.join(' and '), rows)
+}
+
+/** The other tables and prefixes to which the collection's documents are copied, or were in an earlier run. */
+export async function otherRows(collection: RxCollection<Row>, rows: string): Promise<string[]> {
+  const started = running.get(collection)?.map(other => other.rows) ?? []
+  return [...new Set([...started, ...(await read(collection)).binding.rows])].filter(other => other !== rows)
 }
 
 /** Who has last replicated the collection, if it belongs to these rows. */
@@ -70,7 +101,8 @@ export async function storedUser(collection: RxCollection<Row>, rows: string): P
 
 /** The record is the database's, so it would outlive the collection. */
 async function unbind(collection: RxCollection<Row>): Promise<void> {
-  if (!await (await read(collection)).replace({ rows: [] })) return unbind(collection)
+  const stored = await read(collection)
+  if (stored.binding.rows.length > 0 && !await stored.replace({ rows: [] })) return unbind(collection)
 }
 
 /** Returns the record, and a function that replaces it unless another has done so first. */

@@ -1,11 +1,13 @@
-import { errorToPlainJson, newRxError, type ReplicationOptions, type RxCollection, type WithDeleted } from 'rxdb'
+import { deepEqual, errorToPlainJson, newRxError } from 'rxdb'
+import type { ReplicationOptions, RxCollection, WithDeleted } from 'rxdb'
 import { replicateRxCollection, type RxReplicationState } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
 import { Owner } from '../calls/owner.js'
-import { sleep } from '../calls/time.js'
+import { sleep, within } from '../calls/time.js'
 import type { RaftCluster } from '../client.js'
-import { bindRunning, bindStored, bindTab, storedUser } from './binding.js'
-import type { Device } from './device.js'
+import { hasCode } from '../errors.js'
+import { bindRunning, bindStored, bindTab, checkStored, otherRows, storedUser } from './binding.js'
+import { type Device, rowOf } from './device.js'
 import { Puller } from './puller.js'
 import { Pusher } from './pusher.js'
 import { Remote } from './remote.js'
@@ -27,6 +29,8 @@ export interface RaftClusterReplicationOptions<T> extends Partial<RxOptions<T>> 
   readOnly?: boolean
   /** Allows a collection that has another table or prefix too. All its documents are then copied to this one. */
   copyDocuments?: boolean
+  /** Ties the collection to its first user's JWT subject. Another user can then neither replicate nor change it. */
+  singleUser?: boolean
   /** Receives each document whose change the cluster did not take as it was. The default logs a warning. */
   onRefused?: (refusal: Refusal, doc: WithDeleted<T>) => unknown
 }
@@ -39,6 +43,9 @@ export interface RaftClusterReplication<T> extends RxReplicationState<T, Checkpo
   /** Abandons a refused document. The device then shows the cluster's row. */
   discard(id: string): Promise<void>
 }
+
+/** For how many milliseconds a local write waits to learn who is signed in. */
+const USER_TIMEOUT = 1000
 
 const warn = (refusal: Refusal, doc: unknown) => console.warn('RaftCluster did not take a document', refusal, doc)
 
@@ -59,7 +66,7 @@ export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T
 
 function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterReplication<Row> {
   const { client, collection, table, prefix = '', onRefused = warn, ...rest } = options
-  const { readOnly = false, copyDocuments = false, ...rxOptions } = rest
+  const { readOnly = false, copyDocuments = false, singleUser = false, ...rxOptions } = rest
   if (readOnly && copyDocuments) throw new RangeError('readOnly copies no documents. Use a collection of its own.')
   const rows = `${table}/${prefix}`
   const end = new AbortController()
@@ -78,6 +85,7 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
     collection, notes, onRefused, remote,
     async load() {
       await bindOnce()
+      await checkRows()
       await notes.load()
     },
     replication: () => replication,
@@ -109,18 +117,70 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
     // Nor may it write while the stored documents belong to other rows, whose replication would send them later.
     const claimStored = untilDone(async () => {
       await claimRows()
-      await bindStored(collection, { rows, user: await storedUser(collection, rows) }, copyDocuments)
+      await bindStored(collection, { rows, user: undefined, keepsUser: true }, copyDocuments)
     })
-    const checkWrite = () => end.signal.aborted ? undefined : claimStored()
-    collection.preInsert(checkWrite, false)
-    collection.preSave(checkWrite, false)
-    collection.preRemove(checkWrite, false)
+    beforeWrite(() => claimStored().then(checkRows))
+  }
+
+  // Whichever tab replicates a local write sends it as its own user.
+  let hasWarned = false
+  if (singleUser) beforeWrite(claimUser)
+  else if (collection.database.multiInstance) beforeWrite(compareUser)
+
+  /** The documents of a bulk write share one run of the check. */
+  function beforeWrite(check: () => Promise<void>) {
+    let run: Promise<void> | undefined
+    const hook = () => end.signal.aborted ? undefined : run ??= check().finally(() => run = undefined)
+    collection.preInsert(hook, false)
+    collection.preSave(hook, false)
+    collection.preRemove(hook, false)
+  }
+
+  async function checkRows() {
+    if (collection.database.multiInstance && !copyDocuments) await checkStored(collection, rows)
+  }
+
+  async function claimUser() {
+    const writer = new Owner(tokens)
+    await within(writer.token().catch(() => undefined), USER_TIMEOUT)
+    const user = writer.user ?? starter.user
+    if (user !== (starter.user ?? user)) onOtherUser()
+    if (user !== undefined) await bindStored(collection, { rows, user, onOtherUser }, copyDocuments)
+  }
+
+  async function compareUser() {
+    const { user } = starter
+    if (user !== undefined && !hasWarned && user !== (await storedUser(collection, rows) ?? user)) onOtherUser()
+  }
+
+  function onOtherUser() {
+    const message = `The collection ${collection.name} belongs to another user, so one user's changes could be sent `
+      + 'as the other\'s. Use one database for each user.'
+    if (singleUser) throw new Error(message)
+    if (!hasWarned) console.warn(message)
+    hasWarned = true
+  }
+
+  /** A discard changes the document, and a replication that copies it would then change or delete its own row. */
+  async function checkNoOtherHasSaved(id: string, { base, doc }: Note) {
+    for (const other of await otherRows(collection, rows)) {
+      const at = other.indexOf('/')
+      const copy = new Remote(client.dispatcher, other.slice(0, at), other.slice(at + 1), end.signal)
+      copy.owner = remote.owner
+      const { row } = await copy.read(id).catch((error: unknown) => {
+        if (!hasCode(error, 'forbidden')) throw error
+        return { row: null }
+      })
+      if (!row || (base && !deepEqual(row, rowOf(device, doc)))) continue
+      throw new Error(`The document ${id} is saved in ${other}, and discarding it would change that row. `
+        + 'Give a readOnly replication a collection of its own.')
+    }
   }
 
   async function bind() {
     await claimRows()
     const owner = await hasStarter ? starter : await findAbsentOwner()
-    await bindStored(collection, { rows, user: owner.user }, copyDocuments)
+    await bindStored(collection, { rows, user: owner.user, keepsUser: singleUser, onOtherUser }, copyDocuments)
     remote.owner = owner
   }
 
@@ -154,7 +214,8 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
       await notes.load()
       const note = notes.get(id)
       if (!note?.refusal) return
-      notes.set(id, { doc: note.doc })
+      if (readOnly) await checkNoOtherHasSaved(id, note)
+      if (notes.get(id) === note) notes.set(id, { doc: note.doc })
       await notes.save()
       device.resync()
     },

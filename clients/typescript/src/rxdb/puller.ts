@@ -51,6 +51,9 @@ export class Puller {
 
     // RxDB takes a pushed document for the cluster's row, although a merge or a default may have changed it.
     const reads = await Promise.all(settled.map(async ([id, note]) => ({ id, note, ...await remote.read(id) })))
+
+    // Another tab may have bound the empty collection to other rows during the download.
+    if (!device.replication().isStoppedOrPaused()) await device.load()
     if (device.replication().isStoppedOrPaused()) return { documents: [], checkpoint }
     for (const { id, note, row, revision } of reads) {
       if (notes.get(id) !== note) continue

@@ -1,6 +1,7 @@
 import { type Call, jsonOf, type Reply, segment, textOf } from '../calls/call.js'
 import type { Dispatcher } from '../calls/dispatcher.js'
 import type { Owner } from '../calls/owner.js'
+import { after, onAbort } from '../calls/time.js'
 import { hasCode, RaftClusterError } from '../errors.js'
 import { follow } from '../feed.js'
 import { JSON_TYPE } from '../options.js'
@@ -23,7 +24,7 @@ export type UploadOutcome
     | { kind: 'out-of-step', number: number, mayBeApplied: boolean }
 
 export interface Batch {
-  events: Schemas['ChangeEvent'][]
+  events: Pick<Schemas['ChangeEvent'], 'revision' | 'changes'>[]
   next: number
   session: string | null
 }
@@ -96,16 +97,25 @@ export class Remote {
 
   /** One batch of the feed, or why the cluster can't continue from that position. */
   async changes(position: Checkpoint): Promise<Batch | 'compacted' | 'restored'> {
+    if (!position.next) return this.allRows()
     try {
       return await this.#batch(position)
     } catch (error) {
-      if (!position.next || !hasCode(error, 'compacted', 'malformed')) throw error
+      if (!hasCode(error, 'compacted', 'malformed')) throw error
       return error.code === 'compacted' ? 'compacted' : 'restored'
     }
   }
 
-  allRows(): Promise<Batch> {
-    return this.#batch({ next: 0 })
+  /** One response is quickest, and needs no streaming `fetch`. But only a stream can resume after it is cut off. */
+  async allRows(): Promise<Batch> {
+    try {
+      return await this.#batch({ next: 0 })
+    } catch (error) {
+      if (!hasCode(error, 'unavailable', 'rate-limited', 'unauthenticated')) throw error
+      const rows = await this.#streamRows(error.code === 'rate-limited' ? Infinity : this.#dispatcher.timeout)
+      if (!rows) throw error
+      return rows
+    }
   }
 
   /** Yields how far the feed has come without a change. It ends when there is something to pull. */
@@ -170,10 +180,31 @@ export class Remote {
     }
   }
 
+  /** Returns nothing if no row arrives within the timeout, so that the app hears of an unreachable cluster. */
+  async #streamRows(timeout: number): Promise<Batch | undefined> {
+    const end = new AbortController()
+    const [stopTimer, stopListening] = [after(timeout, () => end.abort()), onAbort(this.#signal, () => end.abort())]
+    const options = { table: this.#table, prefix: this.prefix, from: 0, signal: end.signal }
+    let events: Batch['events'] = []
+    try {
+      for await (const { revision, changes, cursor, isReset } of follow<Row>(this.#dispatcher, options, this.owner)) {
+        stopTimer()
+        if (isReset) events = []
+        events.push({ revision, changes })
+        if (cursor) return { events, next: revision + 1, session: cursor.split('@')[1] ?? null }
+      }
+      return undefined
+    } finally {
+      stopTimer()
+      stopListening()
+    }
+  }
+
   async #batch(position: Checkpoint): Promise<Batch> {
     const query = { table: this.#table, prefix: this.prefix, from: position.next, wait: '1ms' }
     const headers = { Accept: 'application/json', 'Raft-Session': position.session ?? undefined }
-    const call = this.#call('/v1/changes', { query, headers, waits: this.#dispatcher.timeout })
+    const outlastsLimits = position.next > 0
+    const call = this.#call('/v1/changes', { query, headers, outlastsLimits, waits: this.#dispatcher.timeout })
     const reply = await this.#dispatcher.send(call)
     const session = reply.headers.get('Raft-Session')
     if (reply.status === 204) return { events: [], next: Number(reply.headers.get('Raft-Next')), session }
