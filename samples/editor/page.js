@@ -41,7 +41,8 @@ let timeout = FIRST_TIMEOUT
 let timer
 function expectResponse () {
   timer ??= setTimeout(() => {
-    timeout = Math.min(timeout * 2, MAXIMUM_TIMEOUT)
+    const isLoading = provider.wsconnected && !provider.synced
+    timeout = isLoading ? timeout * 2 : Math.min(timeout * 2, MAXIMUM_TIMEOUT)
     provider.disconnect()
     provider.connect()
   }, timeout)
@@ -52,6 +53,11 @@ function stopTimer () {
 }
 expectResponse()
 provider.on('status', ({ status }) => status === 'connecting' && expectResponse())
+
+// The document is one message, and y-websocket would give up on it after 30 seconds.
+setInterval(() => {
+  if (!provider.synced) provider.wsLastMessageReceived = Date.now()
+}, 1000)
 
 // Any node will do. In production a load balancer chooses one.
 provider.on('connection-close', event => {
