@@ -216,7 +216,7 @@ internal sealed class SessionTracker
     /// <summary>
     /// Whether a token consists of sites' tokens. The token of a cluster that is no site has another length.
     /// </summary>
-    private static bool IsSiteTokens(string token) => token.Length > 0 && token.Length % SiteTokenLength == 0;
+    internal static bool IsSiteTokens(string token) => token.Length > 0 && token.Length % SiteTokenLength == 0;
 
     /// <summary>
     /// Whether two tokens differ in their first <paramref name="length"/> characters. A token that is too short to name

@@ -1,3 +1,5 @@
+using RaftCluster.Client;
+
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>The last upload that a cluster has of a device id.</summary>
@@ -27,6 +29,15 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     /// <summary>Returns the device ids under which the retained uploads were sent.</summary>
     public List<string> DeviceIds() =>
         [.. file.Query("SELECT DISTINCT device FROM uploads").Select(static row => row.GetString(0))];
+
+    /// <summary>
+    /// The device's first upload, unless that is sent or packed already. It is empty, because a cluster that has
+    /// forgotten the device accepts the number 1 again. Its bytes never differ, so only its response is stored.
+    /// </summary>
+    public OpenUpload? First() =>
+        device.Number == 0 && FindOpen() is null
+            ? new OpenUpload(Seq: 0, device.Id, Number: 1, Writes: 0, OpenUpload.BodyOf(device.Id, 1, []))
+            : null;
 
     /// <summary>The upload that lacks a response, or else a new one; null if no write is pending.</summary>
     public OpenUpload? Next(int maxWrites, int maxBytes) => FindOpen() ?? Pack(maxWrites, maxBytes);
@@ -58,6 +69,12 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         DateTimeOffset now
     )
     {
+        if (upload.Writes == 0)
+        {
+            RecordFirst(upload, now);
+            return;
+        }
+
         var writes = WritesOf(upload);
         outbox.Reject([
             .. writes.Where(write => rejected.ContainsKey(write.Id)).Select(write => (write.Seq, rejected[write.Id])),
@@ -75,6 +92,19 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             (now - _retention).ToUnixTimeSeconds()
         );
         file.Run("UPDATE uploads SET answered = $2, body = NULL WHERE seq = $1", upload.Seq, now.ToUnixTimeSeconds());
+    }
+
+    /// <summary>Records that the cluster has the device's first upload, which is empty.</summary>
+    public void RecordFirst(OpenUpload upload, DateTimeOffset now)
+    {
+        file.Run(
+            "INSERT INTO uploads(device, number, hash, answered) VALUES ($1, $2, $3, $4)",
+            upload.Device,
+            upload.Number,
+            OpenUpload.HashOf(upload.Body),
+            now.ToUnixTimeSeconds()
+        );
+        device.RecordAcknowledged(upload.Number);
     }
 
     /// <summary>Withdraws an upload that no node can read. If it has only one write, that write is rejected.</summary>
@@ -144,6 +174,9 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         var isFromThisFile = HasSent(id, last);
         var lastConfirmed = isFromThisFile ? last.Number : 0;
 
+        // A restored site can get its lost writes back from the other sites.
+        var mayBeApplied = !isFromThisFile || SessionTracker.IsSiteTokens(device.History ?? "");
+
         const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
         var lostWrites = file.Query(
                 $"SELECT seq FROM writes WHERE state = {WriteState.Applied} AND upload IN (SELECT seq {Lost})",
@@ -151,7 +184,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
                 lastConfirmed
             )
             .Select(static row => row.GetInt64(0));
-        RejectOutOfStep(lostWrites, mayBeApplied: !isFromThisFile);
+        RejectOutOfStep(lostWrites, mayBeApplied);
         file.Run($"DELETE {Lost}", id, lastConfirmed);
 
         // The current id can't be used any more if the cluster has an upload that is not this file's, or lacks one that
@@ -160,7 +193,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         var hasLostUploads = lastConfirmed < device.Number;
         if (id == device.Id && (hasForeignUpload || hasLostUploads))
         {
-            Abandon(mayBeApplied: !isFromThisFile);
+            Abandon(mayBeApplied);
         }
     }
 

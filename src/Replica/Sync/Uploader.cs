@@ -109,7 +109,11 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     /// <summary>Sends the upload that has no response yet, or else a new one, and stores the outcome.</summary>
     private async Task SendAsync(string history, CancellationToken cancellation)
     {
-        if (await store.WriteAsync(() => store.Uploads.Next(_maxWrites, _size.Bytes), cancellation) is not { } upload)
+        var upload = await store.WriteAsync(
+            () => store.Uploads.First() ?? store.Uploads.Next(_maxWrites, _size.Bytes),
+            cancellation
+        );
+        if (upload is null)
         {
             return;
         }
@@ -134,7 +138,8 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         {
             recordOutcome = OutOfStepOutcome(upload, failed.Problem!);
         }
-        catch (RaftClusterException failed) when (failed.Problem is { } problem && IsUnreadable(problem))
+        catch (RaftClusterException failed)
+            when (upload.Writes > 0 && failed.Problem is { } problem && IsUnreadable(problem))
         {
             recordOutcome = () => RecordUnreadable(upload, problem);
         }
@@ -157,6 +162,12 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         if (upload.WasCancelled(last))
         {
             return () => store.Uploads.RecordCancelled(upload, time.GetUtcNow());
+        }
+
+        // A copy of the file has got past the empty first upload. The second one shows whether it sent the same writes.
+        if (upload.Writes == 0 && last.Number > upload.Number)
+        {
+            return () => store.Uploads.RecordFirst(upload, time.GetUtcNow());
         }
 
         return () => store.Uploads.Abandon(mayBeApplied: true);

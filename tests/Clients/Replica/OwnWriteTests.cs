@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine;
+
 namespace RaftCluster.Tests.Replica;
 
 /// <summary>What a device knows of its own earlier writes, and of the definition that it last saw.</summary>
@@ -44,6 +46,36 @@ public sealed class OwnWriteTests : DeviceTests
 
         Assert.True(Assert.Single(await copy.Replica.RefusedAsync()).MayBeApplied);
         Assert.Equal([false, false], (await ada.Replica.RefusedAsync()).Select(write => write.MayBeApplied));
+    }
+
+    [Fact]
+    public async Task Device_forgotten_after_a_lost_first_response_adds_once()
+    {
+        Cluster.Node.Consensus.StateVersion = EntryFormats.OfDeviceQuotas;
+        await PutAsync("a", "tea");
+        var ada = await DeviceAsync();
+        await ada.SyncAsync();
+        await ada.ChangeAsync("a", job => job with { Hours = 1 });
+        await ada.SyncAsync(Link.LosesUploadAnswers);
+        var devices = (await Cluster.Node.GetAsync("/v1/tables/$devices/rows")).Json.GetProperty("items");
+        await WriteAsync("DELETE", $"/v1/devices/{devices[0].GetProperty("key")}");
+
+        await (await ada.OpenAsync()).SyncAsync();
+
+        Assert.Equal(("a=tea/1", ""), (await ada.ShowAsync(), await ada.RefusedAsync()));
+    }
+
+    [Fact]
+    public async Task Copies_with_the_same_first_writes_apply_them_once()
+    {
+        var ada = await DeviceAsync();
+        await ada.Tasks.InsertAsync("a", new Job("tea", 1));
+        var copy = await DeviceAsync(copyOf: ada);
+
+        await ada.SyncAsync();
+        await copy.SyncAsync();
+
+        Assert.Equal(("a=tea/1", ""), (await copy.ShowAsync(), await copy.RefusedAsync()));
     }
 
     [Fact]

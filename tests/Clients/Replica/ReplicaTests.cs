@@ -60,6 +60,8 @@ public sealed class ReplicaTests : DeviceTests
         await PutAsync("a", "Tea");
         var ada = await DeviceAsync();
         await ada.SyncAsync();
+        await ada.ChangeAsync("a", job => job with { Tags = ["sent"] });
+        await ada.SyncAsync();
         await ada.ChangeAsync("a", job => job with { Hours = 1 });
         await PutAsync("b", "Jam");
         await ada.SyncAsync(Link.LosesUploadAnswers);
