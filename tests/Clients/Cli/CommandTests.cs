@@ -139,7 +139,7 @@ public sealed class CommandTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Local, await prompt.RunAsync("put", "a", "@/no/such/file"));
         Assert.Empty(_node.Requests);
-        Assert.Contains("/no/such/file", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains(Path.GetFullPath("/no/such/file"), prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]

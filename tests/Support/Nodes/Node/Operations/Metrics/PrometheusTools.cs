@@ -10,7 +10,7 @@ internal static class PrometheusTools
         Environment
             .GetEnvironmentVariable("PATH")!
             .Split(Path.PathSeparator)
-            .Any(folder => File.Exists(Path.Combine(folder, program)));
+            .Any(folder => File.Exists(Path.Combine(folder, OperatingSystem.IsWindows() ? $"{program}.exe" : program)));
 
     /// <summary>Runs a program to its end.</summary>
     /// <returns>Its exit code, and what it said on both outputs.</returns>
