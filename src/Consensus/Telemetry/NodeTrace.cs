@@ -24,13 +24,18 @@ internal static class NodeTrace
     /// Starts a request's span, in the trace that its headers name or in a new one. The caller stops it.
     /// </summary>
     /// <param name="isLogged">Whether a log is kept, whose lines name the trace.</param>
-    /// <returns>Null when the request names no trace, and there is neither a listener nor a log.</returns>
+    /// <returns>Null when the request names no trace, and there is no listener.</returns>
     public static Activity? BeginRequest(IHeaderDictionary headers, bool isLogged)
     {
         var parent = headers.TraceParent;
         var state = headers.TraceState;
-        if (!isLogged && parent.Count == 0 && !IsOn)
+        if (parent.Count == 0 && !IsOn)
         {
+            if (isLogged)
+            {
+                DeferredSpan.Begin();
+            }
+
             return null;
         }
 
@@ -99,7 +104,7 @@ internal static class NodeTrace
         }
 
         DistributedContextPropagator.Current.Inject(
-            Activity.Current,
+            Activity.Current ?? DeferredSpan.Current,
             request,
             static (carrier, name, value) =>
                 _ = ((HttpRequestMessage)carrier!).Headers.TryAddWithoutValidation(name, value)
@@ -108,5 +113,7 @@ internal static class NodeTrace
 
     /// <summary>The caller's current span; null if there is none, or its request has already ended.</summary>
     public static Activity? Current =>
-        Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C } current ? current : null;
+        Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C } current
+            ? current
+            : DeferredSpan.Current;
 }

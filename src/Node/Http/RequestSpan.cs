@@ -17,6 +17,7 @@ internal static class RequestSpan
     /// <summary>Completes the span's attributes, if it is sampled.</summary>
     public static void End(Call call, Activity? span)
     {
+        DeferredSpan.End();
         if (span is not { IsAllDataRequested: true })
         {
             return;

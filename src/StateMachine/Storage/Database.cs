@@ -216,11 +216,17 @@ internal sealed unsafe partial class Database
         return new PinnedValue(slice);
     }
 
-    /// <summary>Reads the newest values of some keys in one search.</summary>
+    /// <summary>Reads the values of some keys in one search; without options, the newest.</summary>
     /// <param name="bytes">Holds the keys.</param>
     /// <param name="keys">The range of each key in <paramref name="bytes"/>.</param>
     /// <param name="values">Receives a value for each key. The caller must dispose them, even after a failure.</param>
-    public void Get(Family family, ReadOnlySpan<byte> bytes, ReadOnlySpan<Range> keys, Span<PinnedValue> values)
+    public void Get(
+        Family family,
+        ReadOnlySpan<byte> bytes,
+        ReadOnlySpan<Range> keys,
+        Span<PinnedValue> values,
+        nint? readOptions = null
+    )
     {
         var starts = stackalloc byte*[keys.Length];
         var lengths = stackalloc nuint[keys.Length];
@@ -237,7 +243,7 @@ internal sealed unsafe partial class Database
 
             RocksApi.rocksdb_batched_multi_get_cf(
                 _handle,
-                _readLatest,
+                readOptions ?? _readLatest,
                 _families[(int)family],
                 (nuint)keys.Length,
                 starts,

@@ -32,7 +32,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     /// <summary>Reads a row as it stood at a revision; null if there was none.</summary>
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
-        var row = Find(table, key, revision);
+        var row = TakePrefetched(table, key, revision) ?? Find(table, key, revision);
 
         // Single rows of system tables are not charged, because most requests look some up.
         return row is null || SystemTables.IsSystem(table) ? row : Metered(row);

@@ -126,6 +126,15 @@ public sealed class TracingTests
         Assert.Equal(follower.Id, there[0].GetProperty("by").GetProperty("forwardedBy").GetString());
         Assert.Equal(Text(here[0], "id"), Text(here[1], "id"));
 
+        var untraced = await follower.Client.SendAsync(
+            HttpMethod.Post,
+            "/v1/members",
+            """{"id":"spare","url":"http://127.0.0.1:3","peer":"127.0.0.1:4"}"""
+        );
+        var drawn = Text(untraced.Json, "traceId")!;
+        Assert.Equal(here.Select(Step), (await LinesAsync(follower, drawn)).Select(Step));
+        Assert.Equal(there.Select(Step), (await LinesAsync(leader, drawn)).Select(Step));
+
         var (againTrace, againParent) = NewTrace();
         var again = await follower.Client.SendAsync(
             HttpMethod.Post,

@@ -24,6 +24,8 @@ internal sealed class IndexScan
     private const int MaxSortedEntries = 2000;
     private const int MaxSortedBytes = 256 << 10;
 
+    private const int MaxBatch = 32;
+
     private readonly TableIndex _index;
     private readonly RangeQuery _query;
 
@@ -164,7 +166,13 @@ internal sealed class IndexScan
     {
         var keys = _isInKeyOrder ? positions : _query.Range;
         using var stale = _index.StaleAt > 0 ? new StaleRun(view, _index, revision, _isPast, descending) : null;
-        foreach (var entry in EntriesAt(view, positions, revision, descending))
+        var entries = EntriesAt(view, positions, revision, descending);
+        if (IsExact && !_isOneEntry && view is IPrefetchingReader reader)
+        {
+            entries = Prefetching(reader, entries, revision);
+        }
+
+        foreach (var entry in entries)
         {
             var key = entry.Value;
             Position = _isInKeyOrder ? key : entry.Key;
@@ -177,6 +185,19 @@ internal sealed class IndexScan
             if (isCurrent || !_isOneEntry)
             {
                 yield return isCurrent ? row! : entry with { Key = default };
+            }
+        }
+    }
+
+    /// <summary>Reads entries ahead, to look their rows up together. A page needs one more row than it has.</summary>
+    private IEnumerable<Row> Prefetching(IPrefetchingReader reader, IEnumerable<Row> entries, long revision)
+    {
+        foreach (var batch in entries.Chunk(_query.Limit is < MaxBatch and int limit ? limit + 1 : MaxBatch))
+        {
+            reader.Prefetch(_query.Table, Array.ConvertAll(batch, static entry => entry.Value), revision);
+            foreach (var entry in batch)
+            {
+                yield return entry;
             }
         }
     }

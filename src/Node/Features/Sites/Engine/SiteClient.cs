@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
@@ -68,6 +69,12 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         if (_tokens.Find(site) is { } token)
         {
             request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
+        }
+
+        // HttpClient passes on every other span by itself.
+        if (DeferredSpan.Current is not null)
+        {
+            NodeTrace.Propagate(request, received: null);
         }
 
         return _http.SendAsync(request, until, stop);
