@@ -23,6 +23,13 @@ internal sealed class MaxWriteWork
         return WriteWork.Of(plan.Transaction, rows, max);
     }
 
+    public static Problem TooSlow(int max) =>
+        new(
+            ProblemCode.TooLarge,
+            $"this write would delay all other writes for longer than --max-write-work {max} allows; "
+                + "nothing was done: change fewer rows in each request"
+        );
+
     /// <summary>Returns the error for a change's encoded transaction; null if it is within the limit.</summary>
     public Problem? Reject(NodeServices node, Change change, ReadOnlyMemory<byte> transaction)
     {
@@ -35,11 +42,7 @@ internal sealed class MaxWriteWork
         using var rows = node.Store.Read();
         if (change.HasWorkLimit && WriteWork.Exceeds(transaction, rows, max))
         {
-            return new Problem(
-                ProblemCode.TooLarge,
-                $"this write would delay all other writes for longer than --max-write-work {max} allows; "
-                    + "nothing was done: change fewer rows in each request"
-            );
+            return TooSlow(max);
         }
 
         // The expiry of a lease can't be rejected, so its growth is.

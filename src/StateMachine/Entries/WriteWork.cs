@@ -44,6 +44,16 @@ public sealed class WriteWork
         return ofOne._sum * size.Rows / OfRow;
     }
 
+    /// <summary>The work of merging a device's rows, whose bases and values have this many bytes.</summary>
+    public static long OfUpload(long rows, long bytes) => rows + (bytes * OfParsedByte / OfRow);
+
+    /// <summary>Whether an upload would be applied, and is neither a retry nor out of step.</summary>
+    public static bool IsNextUpload(UploadSender sender, IRowReader rows)
+    {
+        var last = rows.Get(SystemTables.Devices, sender.Key.Span, rows.Position.Revision);
+        return sender.Number == (last is null ? 0 : DeviceRecord.Read(last.Value).Number) + 1;
+    }
+
     /// <summary>Whether an encoded transaction exceeds a limit. One that can't be split never does.</summary>
     public static bool Exceeds(ReadOnlyMemory<byte> transaction, IRowReader rows, long max)
     {

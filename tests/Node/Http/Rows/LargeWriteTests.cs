@@ -92,6 +92,33 @@ public sealed class LargeWriteTests
         Assert.Empty(node.Store.Keys(KeyRange.All));
     }
 
+    [Fact]
+    public async Task Upload_beyond_the_limit_is_rejected_unless_single_or_a_retry()
+    {
+        await using var unlimited = await TestNode.LeaderAsync();
+        await unlimited.SendAsync("PUT", "/v1/tables/t", "{}");
+        Assert.Equal(200, await UploadAsync(unlimited, number: 1, "a", "b"));
+        await using var node = await TestNode.LeaderAsync(
+            static options => options with { MaxWriteWork = 100 },
+            prepare: next => next.Consensus.StartOn(unlimited.Consensus.CopyLog())
+        );
+
+        Assert.Equal(200, await UploadAsync(node, number: 1, "a", "b"));
+        Assert.Equal(413, await UploadAsync(node, number: 2, "c", "d"));
+        Assert.Equal(200, await UploadAsync(node, number: 2, "c"));
+        Assert.Equal(3, (await node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items").GetArrayLength());
+
+        static async Task<int> UploadAsync(TestNode to, int number, params string[] keys)
+        {
+            var value = $$"""{"text":"{{new string('x', 40_000)}}"}""";
+            var writes = keys.Select(key =>
+                $$"""{"id":"{{key}}","rows":[{"table":"t","value":{{value}},"key":"{{key}}"}]}"""
+            );
+            var body = $$"""{"device":"d","number":{{number}},"writes":[{{string.Join(',', writes)}}]}""";
+            return (await to.SendAsync("POST", "/v1/uploads", body)).Status;
+        }
+    }
+
     private static Task<TestNode> StartAsync() =>
         TestNode.LeaderAsync(static options => options with { MaxWriteWork = 100 });
 }

@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 
@@ -51,6 +53,12 @@ internal sealed class UploadWrite(UploadInput input) : Write
     {
         _space!.Release();
         using var rows = request.ReadRows();
+        var maxWork = request.Node.Options.MaxWriteWork;
+        if (Exceeds(maxWork) && (input.Sender is not { } sender || WriteWork.IsNextUpload(sender, rows)))
+        {
+            return Plan.Reject(MaxWriteWork.TooSlow(maxWork));
+        }
+
         return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows, _space).Bind()));
     }
 
@@ -79,6 +87,23 @@ internal sealed class UploadWrite(UploadInput input) : Write
             UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Rejected),
             _ => new Result.Rejected(OutOfStep(uploaded) with { Revision = outcome.Revision }),
         };
+    }
+
+    /// <summary>
+    /// A device splits a rejected upload and reuses its number. So every attempt must get the same verdict, which
+    /// therefore ignores the stored rows. A single write always passes, because the device would have to discard it.
+    /// </summary>
+    private bool Exceeds(int maxWork)
+    {
+        if (maxWork == 0 || input.Writes.Length <= 1)
+        {
+            return false;
+        }
+
+        var rows = input.Writes.SelectMany(static write => write.Rows).ToList();
+        return WriteWork.OfUpload(rows.Count, rows.Sum(static row => Length(row.Base) + Length(row.Value))) > maxWork;
+
+        static int Length(JsonElement? json) => json is { } value ? JsonMarshal.GetRawUtf8Value(value).Length : 0;
     }
 
     private static Problem OutOfStep(OperationResult.Uploaded last) =>
