@@ -90,7 +90,10 @@ internal sealed class StateVersionGate(
                     return false;
                 }
 
-                await progress.Applied.WaitAsync(progress.Committed, cancellation);
+                if (revision() == 0)
+                {
+                    await progress.Applied.WaitAsync(progress.Committed, cancellation);
+                }
 
                 // The cluster is new only if it has no write, and still has its initial configuration.
                 _mayBeNew = revision() == 0 && configurations.Newest(log).Index == 0;

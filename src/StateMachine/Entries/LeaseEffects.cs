@@ -16,6 +16,7 @@ public sealed class LeaseEffects
 
     // The rows that may leave their leases.
     private readonly List<TouchedKeys> _written = [];
+    private readonly List<LeaseClock> _clocks = [];
     private bool _mayGrant;
     private bool _mayWriteAnyRow;
 
@@ -30,6 +31,12 @@ public sealed class LeaseEffects
         var reader = EntryReader.InPlace(entry);
         while (reader.Next(out var transaction))
         {
+            if (Notes.ClockOf(transaction.Transaction) is { } clock)
+            {
+                _clocks.Add(clock);
+                continue;
+            }
+
             var operations = Growth.OperationsOf(transaction);
             if (transaction.Clearing is { } clearing)
             {
@@ -37,12 +44,27 @@ public sealed class LeaseEffects
                 operations = operations.Concat(Growth.Flatten(clearing.First.Else));
             }
 
-            foreach (var operation in Notes.IsLeaseCheckpoint(transaction.Transaction) ? [] : operations)
+            foreach (var operation in operations)
             {
                 Add(operation);
             }
         }
     }
+
+    /// <summary>The clocks of the entry's lease checkpoints.</summary>
+    public IReadOnlyList<LeaseClock> Clocks => _clocks;
+
+    /// <summary>Whether the entry may change who may renew a lease, or at which site.</summary>
+    public bool MayChangeAccess =>
+        _mayWriteAnyRow
+        || _written.Exists(static keys =>
+            keys.Table
+                is SystemTables.Tokens
+                    or SystemTables.Roles
+                    or SystemTables.Issuers
+                    or SystemTables.Tables
+                    or SystemTables.Sites
+        );
 
     /// <summary>Whether the entry may create or end a lease, given that no entry since these rows has.</summary>
     public bool MayAffect(IRowReader rows, long id)

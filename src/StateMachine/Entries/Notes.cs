@@ -145,6 +145,12 @@ public static class Notes
         transaction is { Then: [Operation.Get { Table: Table, Key: var name }] }
         && name.Span.StartsWith(CheckpointKeyPrefix);
 
+    /// <summary>The clock of a lease checkpoint; null for any other transaction.</summary>
+    internal static LeaseClock? ClockOf(Transaction? transaction) =>
+        transaction is { Then: [Operation.Get { Key: var name }] } && IsLeaseCheckpoint(transaction)
+            ? LeaseClock.Decode(name.Span.Slice(CheckpointKeyPrefix.Length, LeaseClock.Length))
+            : null;
+
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
     internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, in AppliedPosition position)
     {

@@ -21,7 +21,8 @@ internal static class LeaseRequests
             ? request.RejectAsync(forbidden)
             : LeaderPath.RunAsync(
                 request,
-                (request, cancellation) => KeepAliveOnLeaderAsync(request, id, cancellation)
+                (request, cancellation) => KeepAliveOnLeaderAsync(request, id, cancellation),
+                isRenewal: true
             );
 
     /// <summary>Reads a lease, its remaining time and its rows.</summary>

@@ -1,5 +1,7 @@
+using System.Text;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
 
@@ -88,7 +90,22 @@ internal sealed class LockAcquisition : Write, IDisposable
         request.Aborted.ThrowIfCancellationRequested();
         // Work is the number of bytes that the write costs. Joining the queue rewrites the lock's row with all waiters.
         request.Cost.MeasureAnew(_acquire.Queue ? Node.Locks.Visits.BytesOfQueue(_acquire.Name) : 0);
+
+        // A holder that asks again is renewing, so its lease must last while this write waits behind others. The hold
+        // is promised to nobody, and so need not wait for the log.
+        using var hold = HeldLease() is { } lease
+            ? await Node.Leases.HoldAsync(lease, new CancellationToken(canceled: true))
+            : null;
         return await base.DecideAsync(request, key, deadline);
+    }
+
+    private long? HeldLease()
+    {
+        using var rows = Node.Store.Read();
+        var row = rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(_acquire.Name), rows.Position.Revision);
+        return row is not null && LockRow.Read(row.Value.Span).Holder is { } holder && holder.Owner == _acquire.Owner
+            ? holder.Lease
+            : null;
     }
 
     /// <summary>Builds the transaction, unless the memory for guards or for leases is used up.</summary>

@@ -11,10 +11,23 @@ internal static class LeaderChecks
     /// whose deadline or term has passed.
     /// </summary>
     /// <returns>The response; null if the request may go on.</returns>
-    public static async ValueTask<Result?> RejectAsync(RequestContext request, Deadline deadline)
+    public static async ValueTask<Result?> RejectAsync(
+        RequestContext request,
+        Deadline deadline,
+        bool isRenewal = false
+    )
     {
+        // The token may come from a follower that has applied a slow entry sooner than this node.
+        if (isRenewal && request.Node.SessionHistory.IsInCurrentTimeline(request.Options.Session.Position))
+        {
+            request.Options.IsSessionUndecided = false;
+        }
+
+        // A leader that renews leases has the current tokens, even if it has yet to apply other entries.
+        var isAuthorized = isRenewal && request.Node.Store.AccessIndex <= request.AuthorizedAt.Index;
         var problem =
-            await Reauthorization.CheckAsync(request, deadline) ?? await SessionCheck.SettleAsync(request, deadline);
+            (isAuthorized ? null : await Reauthorization.CheckAsync(request, deadline))
+            ?? await SessionCheck.SettleAsync(request, deadline);
         if (problem is not null)
         {
             return new Result.Rejected(problem);

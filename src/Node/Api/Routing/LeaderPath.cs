@@ -13,11 +13,13 @@ internal static class LeaderPath
     /// Computes the result on a node that believes it leads. It returns null if the node turns out not to.
     /// </param>
     /// <param name="isIdempotent">Whether it may be forwarded again when its outcome is unknown.</param>
+    /// <param name="isRenewal">Whether it renews leases, and so must not wait for a slow entry.</param>
     public static async ValueTask RunAsync(
         RequestContext request,
         Func<RequestContext, CancellationToken, ValueTask<Result?>> decide,
         ReadOnlyMemory<byte> body = default,
-        bool isIdempotent = true
+        bool isIdempotent = true,
+        bool isRenewal = false
     )
     {
         request.AllowRetries(isIdempotent ? RetrySafety.Idempotent : RetrySafety.OwnKey);
@@ -25,8 +27,9 @@ internal static class LeaderPath
         for (var tries = 0; ; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
-            var result = leads
-                ? await LeaderChecks.RejectAsync(request, deadline) ?? await decide(request, deadline.Token)
+            var isReady = leads && (!isRenewal || await request.Node.Leases.RenewsAsync(deadline.Token));
+            var result = isReady
+                ? await LeaderChecks.RejectAsync(request, deadline, isRenewal) ?? await decide(request, deadline.Token)
                 : null;
             // A request is forwarded only once: NotLeader makes the node that forwarded it look for the leader again.
             // TryAsync returns null if it got no response from a leader, and then this loop tries again. At the

@@ -147,13 +147,12 @@ internal sealed partial class SessionHistory(
     /// </summary>
     public bool IsUndecided(TimelinePosition position)
     {
-        var timelines = store.Timelines;
-        var isMerelyLagging =
-            position.Timeline == timelines.Last.Id
-            && IsOfCurrentLeader(timelines.Last)
-            && consensus.Leadership.Role != Role.Leader;
-        return !isMerelyLagging && timelines.Judge(position) != PositionVerdict.Belongs;
+        var isMerelyLagging = IsInCurrentTimeline(position) && consensus.Leadership.Role != Role.Leader;
+        return !isMerelyLagging && store.Timelines.Judge(position) != PositionVerdict.Belongs;
     }
+
+    public bool IsInCurrentTimeline(TimelinePosition position) =>
+        store.Timelines.Last is var last && position.Timeline == last.Id && IsOfCurrentLeader(last);
 
     /// <summary>Logs that a client has seen what this cluster never had.</summary>
     public void WarnOfEarlierClient()

@@ -73,7 +73,7 @@ public sealed partial class LeaseService
         while (true)
         {
             // Only a due checkpoint looks for deadlines to save, because that visits all leases that are being renewed.
-            var saves = Interlocked.Exchange(ref isDue, false);
+            var saves = tenure.Loaded.IsCompleted && Interlocked.Exchange(ref isDue, false);
             if (saves)
             {
                 timer.Change(CheckpointInterval, Timeout.InfiniteTimeSpan);

@@ -233,17 +233,26 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     {
         try
         {
-            // Until this node has applied all committed entries, it could read a deadline that a renewal has moved.
             var started = Now;
-            while (await ReadBarrier.WaitAsync(_consensus, tenure.Cancellation) is null)
+            ReadIndex? confirmed;
+            while ((confirmed = await _consensus.ConfirmLeadershipAsync(tenure.Cancellation)) is null)
             {
                 await Task.Delay(Pause, _time, tenure.Cancellation);
             }
 
+            var index = confirmed.Value.Index;
+            var checkpointing = TryStartRenewing(tenure, index, started) ? CheckpointAsync(tenure) : null;
+
+            // Until this node has applied all committed entries, it could read a deadline that a renewal has moved.
+            await _consensus.WaitForAppliedAsync(index, tenure.Cancellation);
             Load(tenure, started);
+            if (checkpointing is not null)
+            {
+                _ = tenure.CheckpointRequests.Writer.TryWrite(true);
+            }
 
             // The loops run until the tenure ends. The second await rethrows the failure of the one that ended first.
-            await await Task.WhenAny(CheckpointAsync(tenure), ExpireAsync(tenure));
+            await await Task.WhenAny(checkpointing ?? CheckpointAsync(tenure), ExpireAsync(tenure));
         }
         catch (OperationCanceledException) when (tenure.HasEnded)
         {
@@ -265,7 +274,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     {
         using var view = _store.Read();
         var clock = LeaseClock.Of(view);
-        tenure.ClockOffset = TimeSpan.FromMilliseconds(clock.Ms) - started;
+        if (!tenure.Renewing.IsCompleted)
+        {
+            tenure.ClockOffset = TimeSpan.FromMilliseconds(clock.Ms) - started;
+        }
+
         var remoteLeases = ExpiryLeases.Proxies(view).ToList();
         var leases = LeaseRecord
             .All(view)
@@ -307,7 +320,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <param name="renewed">The leases of a renewal, which waits only if an entry may affect them.</param>
     private async ValueTask<Tenure?> WaitForReadIndexAsync(long[]? renewed, CancellationToken cancellation)
     {
-        if (await LoadedAsync(cancellation) is not { } tenure)
+        if (await LoadedAsync(cancellation, isRenewal: renewed is not null) is not { } tenure)
         {
             return null;
         }
@@ -325,7 +338,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 return null;
             }
 
-            if (renewed is not null && _store.Applied.Index < index)
+            if (renewed is not null && !tenure.Loaded.IsCompleted)
+            {
+                index = await RenewEarlyAsync(tenure, renewed, index, cancellation);
+            }
+            else if (renewed is not null && _store.Applied.Index < index)
             {
                 // If one of the leases has to wait, the time of the others must not run out meanwhile.
                 lock (_gate)
@@ -346,10 +363,10 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the current tenure once its leases are loaded. Null if this node does not lead, or the wait is
-    /// cancelled.
+    /// Returns the current tenure once its leases are loaded, or can be renewed. Null if this node does not lead, or
+    /// the wait is cancelled.
     /// </summary>
-    private async ValueTask<Tenure?> LoadedAsync(CancellationToken cancellation)
+    private async ValueTask<Tenure?> LoadedAsync(CancellationToken cancellation, bool isRenewal = false)
     {
         Tenure? tenure;
         lock (_gate)
@@ -361,7 +378,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         {
             if (tenure is not null)
             {
-                await tenure.Loaded.WaitAsync(cancellation);
+                await (isRenewal ? tenure.Renewing : tenure.Loaded).WaitAsync(cancellation);
             }
 
             return tenure is { HasEnded: false } ? tenure : null;

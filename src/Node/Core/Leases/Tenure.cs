@@ -12,6 +12,7 @@ internal sealed class Tenure(long term)
 {
     private readonly CancellationTokenSource _ended = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _renewing = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly SemaphoreSlim _due = new(initialCount: 0, maxCount: 1);
 
     // For each lease id, the callers that wait for its end.
@@ -55,6 +56,22 @@ internal sealed class Tenure(long term)
     /// <summary>Completes when all leases are loaded, or the tenure has ended.</summary>
     public Task Loaded => _loaded.Task;
 
+    /// <summary>Completes when renewals can be served: with <see cref="Loaded"/>, or before it.</summary>
+    public Task Renewing => _renewing.Task;
+
+    public void StartRenewing() => _renewing.TrySetResult();
+
+    /// <summary>Loads and renews one lease ahead of the others. The log may have a deadline for it.</summary>
+    public void RenewEarly(long id, long created, TimeSpan ttl, TimeSpan now)
+    {
+        if (_endedEarly?.Contains((id, created)) == false)
+        {
+            Expiries.Add(id, created, ttl, now);
+            Expiries.Inherit(id, created, deadline: null, grace: default, now);
+            _ = Expiries.KeepAlive(id, now);
+        }
+    }
+
     /// <summary>
     /// Loads the leases from a view of the rows. Leases granted since the tenure started are already known, and those
     /// that ended since then must not come back.
@@ -71,6 +88,7 @@ internal sealed class Tenure(long term)
 
         _endedEarly = null;
         _loaded.TrySetResult();
+        StartRenewing();
     }
 
     /// <summary>Removes a lease that has ended, and wakes its watchers.</summary>
@@ -136,6 +154,7 @@ internal sealed class Tenure(long term)
         // Cancel asynchronously, because the continuations must not run under the service's lock.
         _ = _ended.CancelAsync();
         _loaded.TrySetResult();
+        StartRenewing();
         SignalCheckpoint();
         foreach (var watched in _watched.Values)
         {

@@ -32,12 +32,16 @@ internal static class LeaderCalls
     /// <param name="handleLocally">
     /// Handles it locally. It returns <see cref="ForwardToLeader"/> if this node no longer leads.
     /// </param>
-    public static async ValueTask<Reply> RunOnLeaderAsync(EtcdCall call, Func<ValueTask<Reply>> handleLocally)
+    public static async ValueTask<Reply> RunOnLeaderAsync(
+        EtcdCall call,
+        Func<ValueTask<Reply>> handleLocally,
+        bool isRenewal = false
+    )
     {
         // LeaderPath runs the local function below if this node leads, and otherwise forwards the call. MayChange is
         // true for a method that is not IsRepeatable, which must not be forwarded again after an unknown outcome.
         Reply? localReply = null;
-        await LeaderPath.RunAsync(call, TryHandleLocallyAsync, isIdempotent: !call.MayChange);
+        await LeaderPath.RunAsync(call, TryHandleLocallyAsync, isIdempotent: !call.MayChange, isRenewal: isRenewal);
 
         // Without a local reply, call.Result says how the forwarding ended. EtcdRejections converts each such result to
         // a reply: both a rejection by this node, and the leader's response, even a successful one.

@@ -3,6 +3,7 @@ using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Consensus;
 using RaftCluster.Tests.Consensus.Elections;
@@ -19,6 +20,10 @@ internal sealed class AdminCluster : IAsyncDisposable
     /// <summary>The links between the peer ports.</summary>
     public OneWayNetwork Network { get; } = new();
 
+    public NodeSecurity Security { get; init; } = NodeSecurity.None;
+
+    public LeaseService LeasesOf(string id) => _apis[id].Leases;
+
     public async Task StartAsync(string id)
     {
         Nodes.Tune = options => options with { ElectionTimeout = TimeSpan.FromMilliseconds(600) };
@@ -32,6 +37,7 @@ internal sealed class AdminCluster : IAsyncDisposable
             Peer = self.Peer,
             Members = Nodes.Members,
             ClusterId = TestNode.ClusterId,
+            Security = Security,
         };
         var leases = new LeaseService(consensus, rows, Nodes.Time);
         var backups = new BackupSource(options, TestNode.History, consensus, rows, consensus, Nodes.Time);

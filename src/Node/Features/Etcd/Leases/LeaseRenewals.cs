@@ -69,6 +69,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
     public ValueTask<Reply> RenewAsync(EtcdCall call, IReadOnlyList<long> ids)
     {
         // A stream lasts long, so each batch checks the token again. The caller is null if no token was needed.
+        var authorizedAt = AccessMark.Of(api.Store.Applied);
         if (!call.TryFindCurrentCaller(out var caller))
         {
             return new(EtcdStatus.InvalidToken);
@@ -83,8 +84,9 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
         // Each batch is a request (step) with its own timeout.
         return call.StepAsync(step =>
         {
+            step.AuthorizedAt = authorizedAt;
             step.ForwardAs(_method, new LeaseKeepAliveRequest { ID = ids[0], MoreIds = { ids.Skip(1) } });
-            return LeaderCalls.RunOnLeaderAsync(step, () => RenewPermittedAsync(step, ids));
+            return LeaderCalls.RunOnLeaderAsync(step, () => RenewPermittedAsync(step, ids), isRenewal: true);
         });
     }
 
@@ -209,7 +211,7 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
     {
         // A caller that is limited to some rows must not keep other rows alive through their lease. Only a leader that
         // has loaded the leases is sure to have those rows, without waiting for the entry that is being applied.
-        if (!await LeaseRequests.LeadsAsync(api, step.Deadline.Token))
+        if (step.Caller?.AsWriter() is { IsLimited: true } && !await LeaseRequests.LeadsAsync(api, step.Deadline.Token))
         {
             return LeaderCalls.ForwardToLeader;
         }
