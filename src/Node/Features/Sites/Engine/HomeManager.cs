@@ -16,12 +16,34 @@ namespace RaftCluster.Node.Features.Sites;
 /// state.
 /// </para>
 /// </summary>
+/// <remarks>
+/// Each table with homes is in one <see cref="State"/>, which follows from its stored definition:
+/// <code>
+///           restore or rollback   caught up with all other sites
+/// Normal    Blocked
+/// Blocked                         Normal, or Vacant if a home's site has left
+/// Vacant    Blocked               Normal, once the owner has taken over all vacant homes
+/// </code>
+/// Other classes make a table Vacant when a site leaves, Blocked when it first arrives here, and lift a block by force.
+/// </remarks>
 /// <param name="caughtUpHead">
 /// Returns another site's state (the head of its response) as of the last time that all its changes had arrived here;
 /// null if they never have.
 /// </param>
 internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
+    private enum State
+    {
+        /// <summary>Every row has a home among the table's sites, and this site writes its own rows.</summary>
+        Normal,
+
+        /// <summary>This site may have lost writes, so it neither writes its rows nor takes over others.</summary>
+        Blocked,
+
+        /// <summary>This site writes its own rows, but nobody writes those whose home has left the table.</summary>
+        Vacant,
+    }
+
     /// <summary>
     /// Blocks this site's writes after a restore, a rollback, or a restart with <c>--strict-homes</c>. Every table with
     /// homes gets the flag, which affects only the rows whose home this site is.
@@ -34,9 +56,9 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             return;
         }
 
-        foreach (var table in FindTablesWithHomes(local).Where(static table => !table.Definition.Sharing.IsHeld))
+        foreach (var table in FindTablesWithHomes(local).Where(static one => StateOf(one.Definition) != State.Blocked))
         {
-            _ = await local.DefineAsync(table.Name, table, WithWritesBlocked(table.Definition, isBlocked: true), stop);
+            await TransitionAsync(local, table, WithWritesBlocked(table.Definition, isBlocked: true), stop);
         }
     }
 
@@ -50,10 +72,35 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
         {
             if (NextDefinition(table) is { } next)
             {
-                // DefineAsync stores the definition, unless the table has changed since it was read.
-                _ = await local.DefineAsync(table.Name, known: table, next, stop);
+                await TransitionAsync(local, table, next, stop);
             }
         }
+    }
+
+    private static State StateOf(TableDefinition table) =>
+        table.Sharing.IsHeld ? State.Blocked
+        : table.Homes.Any(home => IsVacantIn(table, home)) ? State.Vacant
+        : State.Normal;
+
+    /// <summary>Checks a transition, and stores it unless the table has changed since it was read.</summary>
+    private static async Task TransitionAsync(
+        LocalSite local,
+        Table table,
+        TableDefinition next,
+        CancellationToken stop
+    )
+    {
+        var current = table.Definition;
+        var moved = current.Homes.Except(next.Homes).ToList();
+        var isAllowed = (StateOf(current), StateOf(next)) switch
+        {
+            (State.Normal or State.Vacant, State.Blocked) => moved.Count == 0,
+            (State.Blocked, State.Normal or State.Vacant) => moved.Count == 0,
+            (State.Vacant, State.Normal or State.Vacant) => moved.TrueForAll(home => IsVacantIn(current, home)),
+            _ => false,
+        };
+        Expect.That(isAllowed, "a transition blocks writes, unblocks them, or takes over vacant homes");
+        _ = await local.DefineAsync(table.Name, known: table, next, stop);
     }
 
     private static TableDefinition WithWritesBlocked(TableDefinition definition, bool isBlocked) =>
@@ -67,41 +114,40 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     /// </summary>
     private TableDefinition? NextDefinition(Table table)
     {
-        var current = table.Definition;
-        var isBlocked = current.Sharing.IsHeld;
-        var vacantHomes = current.Homes.Where(home => !current.Sites.Contains(home.Site)).ToList();
-        if (!isBlocked && vacantHomes.Count == 0)
+        var state = StateOf(table.Definition);
+        if (state == State.Normal || FindRemoteDefinitionsIfCaughtUp(table) is not var (self, remoteDefinitions))
         {
             return null;
         }
 
-        if (FindRemoteDefinitionsIfCaughtUp(table) is not { } caughtUp)
-        {
-            return null;
-        }
+        return state == State.Blocked
+            ? WithWritesBlocked(table.Definition, isBlocked: false)
+            : TakeOverVacantHomes(table.Definition, self, remoteDefinitions);
+    }
 
-        var (self, remoteDefinitions) = caughtUp;
-
-        // This site has caught up with all others, so its lost writes are back. Vacant homes wait for the next call.
-        if (isBlocked)
-        {
-            return WithWritesBlocked(current, isBlocked: false);
-        }
-
-        // Two sites must never write one row. So only the table's owner takes over, and only if all sites agree.
-        vacantHomes.RemoveAll(home => remoteDefinitions.Exists(remote => !IsVacantIn(remote, home)));
+    /// <summary>
+    /// Two sites must never write one row. So only the table's owner takes over a home, and only if all sites agree
+    /// that it is vacant. Returns null if there is no such home.
+    /// </summary>
+    private static TableDefinition? TakeOverVacantHomes(
+        TableDefinition current,
+        string self,
+        List<TableDefinition> remotes
+    )
+    {
+        var vacant = current.Homes.Where(home => remotes.Append(current).All(one => IsVacantIn(one, home))).ToList();
         var isTableOwner = current.Sites[0] == self;
-        return isTableOwner && vacantHomes.Count > 0
-            ? HomeDefinition.Move(current, vacantHomes.Contains, self, from: null)
+        return isTableOwner && vacant.Count > 0
+            ? HomeDefinition.Move(current, vacant.Contains, self, from: null)
             : null;
     }
 
     /// <summary>
-    /// Whether another site's definition shows a home as vacant too: its site has left, and its entry is the same as
-    /// here. The entry differs if the leaving site has handed the home over, and that news has not arrived here yet.
+    /// Whether a definition shows a home as vacant: its site has left, and its entry is the same as here. Another
+    /// site's entry differs if the leaving site has handed the home over, and that news has not arrived here yet.
     /// </summary>
-    private static bool IsVacantIn(TableDefinition remote, TableHome home) =>
-        !remote.Sites.Contains(home.Site) && remote.Homes.Contains(home);
+    private static bool IsVacantIn(TableDefinition table, TableHome home) =>
+        !table.Sites.Contains(home.Site) && table.Homes.Contains(home);
 
     /// <summary>
     /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.

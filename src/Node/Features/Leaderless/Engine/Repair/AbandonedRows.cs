@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -15,6 +16,15 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// For example, B and C are down, and an operator lets a table continue on A alone. That creates a loss for each of the
 /// two: a record that names the table and the node, and that gossip spreads. When B returns, the first frame from A
 /// shows it that loss. B blocks the table, sets its rows aside, records the loss as handled, and is refilled from A.
+/// Losses are handled one at a time, and each passes through every <see cref="Phase"/>:
+/// <code>
+/// Idle          -> Blocked        the table and its layout are known, and the disk has space
+/// Blocked       -> OutOfService   StoreOutOfServiceAsync
+/// OutOfService  -> Saved          SaveRowsAsync
+/// Saved         -> Emptied        RemoveRowsAsync
+/// Emptied       -> Idle           RecordHandledAsync, which unblocks the table
+/// </code>
+/// After a failure or a crash in any phase, the table stays blocked, and its loss starts again from Idle.
 /// <para>
 /// A table is either stored by all voters, or placed: split into partitions, whose owners its layout lists. Its id is
 /// <c>Created</c>, the revision that created it.
@@ -33,6 +43,27 @@ internal sealed class AbandonedRows(
 
     /// <summary>The table of each time that rows were set aside since the node's start.</summary>
     private volatile long[] _setAside = [];
+
+    /// <summary>Only <see cref="HandlePendingAsync"/> uses it. Requests depend on the stored losses instead.</summary>
+    private Phase _phase;
+
+    private enum Phase
+    {
+        /// <summary>No loss is being handled.</summary>
+        Idle,
+
+        /// <summary>The table is not served, but a restart might forget that.</summary>
+        Blocked,
+
+        /// <summary>The block is on disk, and the rows count for no read even after a crash.</summary>
+        OutOfService,
+
+        /// <summary>The rows are in a file, and so may be removed.</summary>
+        Saved,
+
+        /// <summary>The rows are removed, and no queued request will send one, so the block may end.</summary>
+        Emptied,
+    }
 
     /// <summary>How often rows were set aside since the node's start.</summary>
     public int SetAsides => _setAside.Length;
@@ -95,29 +126,49 @@ internal sealed class AbandonedRows(
     {
         foreach (var loss in Pending.ToList())
         {
-            // The loss of an earlier disk, or in a dropped table, leaves nothing to do but to record it as handled.
-            if (IsOfThisDisk(loss) && !tables.IsDropped(loss.Table))
+            if (!IsOfThisDisk(loss) || tables.IsDropped(loss.Table))
             {
-                // Try again later if the log has not delivered the table or the layout yet, or there is no space for
-                // the file.
-                var table = tables.Leaderless.FirstOrDefault(candidate => candidate.Created == loss.Table);
-                if (table is null || !KnowsLayoutOf(loss) || options.IsDiskLow())
-                {
-                    continue;
-                }
-
-                await SetAsideAsync(table, stop);
-                _setAside = [.. _setAside, loss.Table];
-                onEmptied(loss.Table);
+                // The loss of an earlier disk, or in a dropped table, has no rows here.
+                await RecordHandledAsync(loss);
+                continue;
             }
 
-            await RecordHandledAsync(loss);
+            // Try again later if the log has not delivered the table or the layout yet, or there is no space for the
+            // file.
+            var table = tables.Leaderless.FirstOrDefault(candidate => candidate.Created == loss.Table);
+            if (table is null || !KnowsLayoutOf(loss) || options.IsDiskLow())
+            {
+                continue;
+            }
+
+            Advance(from: Phase.Idle, to: Phase.Blocked);
+            try
+            {
+                var replica = await local.OpenAsync(table.Created);
+                await StoreOutOfServiceAsync(replica, table);
+                var partitions = await SaveRowsAsync(replica, table);
+                await RemoveRowsAsync(replica, table, partitions, stop);
+                onEmptied(loss.Table);
+                await RecordHandledAsync(loss);
+            }
+            finally
+            {
+                _phase = Phase.Idle;
+            }
         }
+    }
+
+    private void Advance(Phase from, Phase to)
+    {
+        Invariant.Holds(_phase == from, "abandoned rows pass through their phases in order, one table at a time");
+        _phase = to;
     }
 
     /// <summary>Stores a loss as handled, which unblocks its table.</summary>
     private async Task RecordHandledAsync(AcceptedLoss loss)
     {
+        Invariant.Holds(_phase is Phase.Idle or Phase.Emptied, "a table is unblocked only without abandoned rows");
+
         // The ids that gossip no longer lists are dropped, to keep the list short.
         long[] handled = [.. HandledLossIds.Intersect(gossip.State.Losses.Select(listed => listed.Id)), loss.Id];
         await local.Open().StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray());
@@ -154,15 +205,9 @@ internal sealed class AbandonedRows(
         return !isOwner;
     }
 
-    /// <summary>Saves the rows of a table's lost partitions to a file, and removes them from the replica.</summary>
-    private async Task SetAsideAsync(Table table, CancellationToken stop)
+    /// <summary>Saves the rows of a table's lost partitions to a file, and returns those partitions.</summary>
+    private async Task<List<long>> SaveRowsAsync(LocalReplica replica, Table table)
     {
-        var replica = await local.OpenAsync(table.Created);
-        // The gossip state has the loss. Store it, so that the table is still blocked after a crash.
-        await gossip.PersistAsync();
-
-        await StoreOutOfServiceAsync(replica, table);
-
         // Writes that are still queued belong in the file too.
         await replica.DrainAsync();
 
@@ -177,10 +222,8 @@ internal sealed class AbandonedRows(
             $"{table.Name} has continued without this node's disk (--accept-loss), so rows of that disk may have been "
                 + "deleted or replaced since"
         );
-        foreach (var partition in lost)
-        {
-            await RemoveRowsAsync(replica, partition, stop);
-        }
+        Advance(from: Phase.OutOfService, to: Phase.Saved);
+        return lost;
     }
 
     /// <summary>
@@ -189,6 +232,8 @@ internal sealed class AbandonedRows(
     /// </summary>
     private async Task StoreOutOfServiceAsync(LocalReplica replica, Table table)
     {
+        // The gossip state has the loss. Store it, so that the table is still blocked after a crash.
+        await gossip.PersistAsync();
         if (Partitions.IsPlaced(table))
         {
             await layouts.PersistAsync(table.Created);
@@ -197,9 +242,23 @@ internal sealed class AbandonedRows(
         {
             await replica.ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete));
         }
+
+        Advance(from: Phase.Blocked, to: Phase.OutOfService);
     }
 
-    private async Task RemoveRowsAsync(LocalReplica replica, long partition, CancellationToken stop)
+    private async Task RemoveRowsAsync(LocalReplica replica, Table table, List<long> partitions, CancellationToken stop)
+    {
+        Invariant.Holds(_phase == Phase.Saved, "abandoned rows are saved before they are removed");
+        foreach (var partition in partitions)
+        {
+            await RemovePartitionAsync(replica, partition, stop);
+        }
+
+        _setAside = [.. _setAside, table.Created];
+        Advance(from: Phase.Saved, to: Phase.Emptied);
+    }
+
+    private async Task RemovePartitionAsync(LocalReplica replica, long partition, CancellationToken stop)
     {
         // Record the removal first, which gives this node a new writer id in the partition. Under the old id, its next
         // write would replace its removed versions without having seen them. The generation (the counter of tombstone
