@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine;
 
@@ -20,13 +21,23 @@ public sealed class SilentReplicaTests
         await CheckAsync(cluster[1], cluster[3]);
     }
 
-    private static async Task CheckAsync(TestHolder reader, TestHolder silent)
+    [Fact]
+    public async Task Silent_replica_is_still_skipped_after_a_pause_without_reads()
+    {
+        await using var copies = TestCopies.Start(3);
+        await CheckAsync(copies[1], copies[3], pause: TimeSpan.FromMinutes(1));
+    }
+
+    private static async Task CheckAsync(TestHolder reader, TestHolder silent, TimeSpan pause = default)
     {
         var all = new RowOptions(W: RowOptions.All, R: RowOptions.All);
         var brief = all with { SkipsDown = true };
         await reader.PutAsync("k", "1", all);
         silent.IsAway = true;
         Assert.IsType<RowOutcome.TooFewReplicas>(await reader.GetAsync("k", all));
+        reader.Time.Passed = pause;
+        var queue = reader.Node.Services.Peers.QueueTo(silent.Node.Services.Options.Node, PeerChannel.CopyReads);
+        await Eventually.HoldsAsync("the replica counts as down", () => Task.FromResult(queue.IsDown));
 
         // The failure stays recent however slow the machine is. A read that waited for the replica would never end.
         reader.Time.Passed = -TimeSpan.FromHours(1);
@@ -42,7 +53,7 @@ public sealed class SilentReplicaTests
             brief,
             cancellation
         );
-        reader.Time.Passed = TimeSpan.Zero;
+        reader.Time.Passed = pause;
         returned.SetResult();
 
         Assert.IsType<RowOutcome.TooFewReplicas>(row);

@@ -123,6 +123,9 @@ internal sealed partial class ReplicaQueue
     /// <summary>Whether the last attempt failed recently.</summary>
     public bool IsDown => Volatile.Read(ref _failedAt) is not 0 and var at && _time.GetElapsedTime(at) < _downFor;
 
+    /// <summary>Whether the last attempt failed, however long ago.</summary>
+    public bool HasFailed => Volatile.Read(ref _failedAt) != 0;
+
     /// <summary>Whether a response is likely to come soon.</summary>
     public bool IsHealthy => !_isLate && !IsDown;
 

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -110,6 +111,7 @@ internal sealed class ReplicaMaintenance(
             NotifyWitnesses();
             StartLossHandling();
             StartComparisons();
+            StartProbes();
             StartUpkeep();
         }
     }
@@ -165,6 +167,29 @@ internal sealed class ReplicaMaintenance(
             foreach (var voter in members.Nodes)
             {
                 StartJobIfIdle($"deliver {voter}", token => learnerDelivery.RunDueAsync(voter, token));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Pings the members that reads have found down, until they respond. A failure expires after a few seconds, and the
+    /// next read would then wait for such a member again.
+    /// </summary>
+    private void StartProbes()
+    {
+        foreach (var node in services.Gossip.MemberNames.Where(node => node != services.Options.Node))
+        {
+            // A ping must name a table, and any will do.
+            if (
+                services.Peers.QueueTo(node, PeerChannel.CopyReads).HasFailed
+                && services.Tables.Leaderless.FirstOrDefault() is { } table
+            )
+            {
+                var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
+                StartJobIfIdle(
+                    $"probe {node}",
+                    token => services.Peers.RequestAllAsync(node, [ping], token, PeerChannel.CopyReads)
+                );
             }
         }
     }
