@@ -276,10 +276,13 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// </summary>
     private async Task<Result> ConfirmAsync(OperationResult.LockHeld held, long revision)
     {
-        // A new lease can't have expired, so it needs no renewal. Its id follows from the revision that created it,
-        // which shows whether this attempt did. Any other lease is renewed below, which is always safe. That includes
-        // the lease in a replay (the stored outcome of an earlier request), because it may have expired since.
-        var isNewLease = !_request.IsReplayed && revision > _revisionAtPrepare && RevisionOf(held.Lease) == revision;
+        // A new lease can't have expired, so it needs no renewal. The revision that created it shows whether this
+        // attempt did. Any other lease is renewed below, which is always safe. That includes the lease in a replay (the
+        // stored outcome of an earlier request), because it may have expired since.
+        var isNewLease =
+            !_request.IsReplayed
+            && revision > _revisionAtPrepare
+            && (Node.Leases.CreatedOf(held.Lease) ?? held.Lease) == revision;
         if (isNewLease)
         {
             return _request.Aborted.IsCancellationRequested
@@ -314,12 +317,6 @@ internal sealed class LockAcquisition : Write, IDisposable
                 // The lease has ended, and the grant with it, so request the lock again.
                 return Retry();
         }
-    }
-
-    private long RevisionOf(long lease)
-    {
-        using var rows = Node.Store.Read();
-        return lease - Notes.OffsetOfId(rows, lease);
     }
 
     /// <summary>Ends a request whose client is gone, and leaves its lease to the cleanup.</summary>
