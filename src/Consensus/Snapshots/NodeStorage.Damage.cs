@@ -44,7 +44,7 @@ public sealed partial class NodeStorage : ILoggedStore
         {
             var applied = Rows.Applied;
             CommitMarker.Write(applied.Index, applied.Term);
-            Folders.RecordDamage(reason);
+            Folders.State.OnCorruptRows(reason);
             var hasWholeLog = Folders.Pointer.Phase == RebuildPhase.DamageRecorded && _log.FirstIndex == 1;
             return hasWholeLog ? Healed(reason, from: "its log") : Healed(reason);
         }
@@ -71,7 +71,7 @@ public sealed partial class NodeStorage : ILoggedStore
             restored(Path.Combine(LogFolder.Name, LogFolder.Vote));
         }
 
-        if (Folders.RestorePointer())
+        if (Folders.State.RestorePointer())
         {
             restored(StorePointer.FileName);
         }

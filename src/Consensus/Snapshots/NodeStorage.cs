@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </summary>
 /// <remarks>
 /// A node that may have lost what it acknowledged must not vote by its new log until it has caught up. That state must
-/// survive a crash, so each <c>Begin</c> method of <see cref="StoreFolders"/> stores it as a phase in its pointer file.
+/// survive a crash, so <see cref="RebuildState"/> stores it as a phase in the pointer file.
 /// </remarks>
 public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
 {
@@ -277,7 +277,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
     {
         if (folders.WasEmpty && hasOthers)
         {
-            folders.BeginNew();
+            folders.State.OnEmptyDirectory();
         }
         else if (isRebuildRequested && hasOthers)
         {
@@ -294,16 +294,16 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                 throw new LogGoneException(data);
             }
 
-            folders.BeginWithoutLog(LogGoneException.Describe(data));
+            folders.State.OnLogMissing(LogGoneException.Describe(data));
         }
         else if (folders.Pointer.HasAside && !folders.Aside.HasLogAndVote)
         {
             folders.Aside.ForgetEnd();
         }
-        else if (folders.HasLogAgain())
+        else if (folders.State.HasLogAgain())
         {
             // The original log is back, as when its disk was not mounted at the last start.
-            folders.EndWithoutLog();
+            folders.State.OnLogReturned();
             warn?.Invoke(
                 "the Raft log that was missing at an earlier start is back, so this node is a full member again"
             );

@@ -13,8 +13,8 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
 /// Manages the row folders in a node's data folder: the one in use, the one that receives a snapshot, and the copies
-/// that are being sent. It also records the phase of a rebuild in the <see cref="StorePointer"/>. A folder that no
-/// pointer names was left by a crash, and is removed by the next start that succeeds.
+/// that are being sent. A folder that no pointer names was left by a crash, and is removed by the next start that
+/// succeeds.
 /// </summary>
 /// <remarks>
 /// A data folder may look like this. The pointer is the small file that names the folder in use.
@@ -22,15 +22,6 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// store.current   the pointer: "store.2"        store.3, incoming   a snapshot being received, and its manifest
 /// store.2         the rows in use               copy.1              a snapshot being sent
 /// log             the Raft log and the vote     damaged.1           a damaged log that was set aside
-/// </code>
-/// A rebuild refills a node that has lost data from the others. In any phase but None the node "does not count": it may
-/// have lost what it acknowledged, so it votes only to bootstrap a new cluster, or by the end of its old log
-/// (<see cref="AsideLogs"/>). These methods set the phases:
-/// <code>
-/// damage        RecordDamage (if found while running) → DamageRecorded; BeginRebuild → Clearing;
-///               SetAside → CatchingUp; EndRebuild → None. Or DamageRecorded; SwitchToReplayed → None
-/// missing log   BeginWithoutLog → WithoutLog; EndWithoutLog (the log is back) or EndRebuild → None
-/// empty folder  BeginNew → New; EndRebuild (it has helped to bootstrap, or has caught up) → None
 /// </code>
 /// </remarks>
 internal sealed partial class StoreFolders
@@ -50,7 +41,6 @@ internal sealed partial class StoreFolders
 
     private readonly IDisk _disk;
     private readonly string _data;
-    private readonly Lock _pointerLock = new();
 
     // The names of replaced row folders that still have readers. It is also the lock for deleting row folders.
     private readonly HashSet<string> _foldersWithReaders = [];
@@ -59,10 +49,12 @@ internal sealed partial class StoreFolders
     {
         _disk = disk;
         _data = data;
-        Pointer = pointer;
+        State = new RebuildState(disk, data, pointer);
     }
 
-    public StorePointer Pointer { get; private set; }
+    public RebuildState State { get; }
+
+    public StorePointer Pointer => State.Pointer;
 
     /// <summary>Whether there was nothing of a node in the data folder when it was opened.</summary>
     public bool WasEmpty { get; private init; }
@@ -184,51 +176,19 @@ internal sealed partial class StoreFolders
     {
         var received = Incoming;
         Invariant.Holds(received is { IsComplete: true }, "only a complete snapshot may replace the store");
-        var position = received.Manifest.Position;
-        UpdatePointer(pointer =>
-            pointer with
-            {
-                Folder = Path.GetFileName(received.Folder),
-                Index = position.Index,
-                Term = position.Term,
-            }
-        );
+        State.OnInstalled(Path.GetFileName(received.Folder), received.Manifest.Position);
         received.Dispose();
         Incoming = null;
         _disk.Delete(Path.Combine(_data, IncomingName));
         _disk.SyncFolder(_data);
     }
 
-    /// <summary>
-    /// Records that the rows in use are damaged, before the process ends. The next start then replaces them, even if
-    /// they open without an error. It may rely on the log only if the node had lost nothing before.
-    /// </summary>
-    public void RecordDamage(string reason) =>
-        UpdatePointer(pointer =>
-            pointer.HasOwnLog
-                ? pointer with
-                {
-                    Phase = RebuildPhase.DamageRecorded,
-                    Reason = reason,
-                }
-                : Cleared(pointer, reason)
-        );
-
     /// <summary>Switches from damaged rows to those that were made from the node's own log.</summary>
     public void SwitchToReplayed(string folder)
     {
         _disk.SyncFolder(_data);
-        UpdatePointer(_ => StorePointer.First with { Folder = Path.GetFileName(folder) });
+        State.OnReplayed(Path.GetFileName(folder));
         CleanRows();
-    }
-
-    /// <inheritdoc cref="StorePointer.Restore"/>
-    public bool RestorePointer()
-    {
-        lock (_pointerLock)
-        {
-            return Pointer.Restore(_disk, _data);
-        }
     }
 
     /// <summary>
@@ -239,7 +199,7 @@ internal sealed partial class StoreFolders
     {
         DiscardIncoming();
         Aside.Remove(onlyEmpty: Pointer.HasAside);
-        UpdatePointer(pointer => Cleared(pointer, reason));
+        State.OnReset(reason);
     }
 
     /// <summary>Moves the log's files aside, or resumes that after a crash.</summary>
@@ -253,64 +213,19 @@ internal sealed partial class StoreFolders
         );
         var folder = Path.Combine(_data, AsideNameFor(Pointer.Folder));
         Aside.Add(log, folder, end);
-        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.CatchingUp });
+        State.OnLogQuarantined();
         return folder;
     }
 
     /// <summary>Whether the log is gone from a folder of a node that had one.</summary>
     public bool LacksLog => !WasEmpty && Pointer.Phase == RebuildPhase.None && LogFolder.IsGone(_disk, _data);
 
-    /// <summary>
-    /// Records that the log is gone, with the node's acknowledgements and its vote. The node does not count until it
-    /// has caught up.
-    /// </summary>
-    public void BeginWithoutLog(string reason) =>
-        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
-
-    /// <summary>
-    /// Whether a missing log is back, as after mounting its disk. It must be the original, not the one that was created
-    /// in its place. The sync marker, a file beside the log, names the last synced segment and its salt (a random
-    /// number), which tells them apart.
-    /// </summary>
-    public bool HasLogAgain()
-    {
-        if (
-            Pointer.Phase != RebuildPhase.WithoutLog
-            || SyncMarker.Read(_disk, _data) is not { } synced
-            || LogFolder.IsGone(_disk, _data)
-        )
-        {
-            return false;
-        }
-
-        var folder = Path.Combine(_data, LogFolder.Name);
-        return LogFolder.Segments(_disk, folder).Contains(synced.Sequence)
-            && LogFolder.SaltOf(_disk, Path.Combine(folder, LogFolder.SegmentName(synced.Sequence))) == synced.Salt;
-    }
-
-    /// <summary>Records that the log is back, so the node has lost nothing.</summary>
-    public void EndWithoutLog() => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.None, Reason = "" });
-
     /// <summary>Records that the node has caught up, and counts again.</summary>
     public void EndRebuild()
     {
-        if (Pointer.IsRebuilding)
-        {
-            SyncMarker.Remove(_disk, _data); // It describes the log that was lost.
-        }
-
-        // Another thread may just have recorded new damage, and be about to end the process.
-        UpdatePointer(pointer =>
-            pointer.Phase == RebuildPhase.Clearing ? pointer : pointer with { Phase = RebuildPhase.None, Reason = "" }
-        );
+        State.OnCaughtUp();
         CleanRows();
     }
-
-    /// <summary>
-    /// Records that the folder was empty, in a cluster with other nodes. The node is either new or has lost its disk,
-    /// and only the others can tell which.
-    /// </summary>
-    public void BeginNew() => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.New });
 
     /// <summary>Removes the row folders that are neither in use nor being received, except during a rebuild.</summary>
     public void CleanRows()
@@ -356,25 +271,6 @@ internal sealed partial class StoreFolders
             }
         }
     }
-
-    /// <summary>
-    /// Updates the pointer under a lock, because two callers may change different fields at the same time.
-    /// </summary>
-    private void UpdatePointer(Func<StorePointer, StorePointer> change)
-    {
-        lock (_pointerLock)
-        {
-            var to = change(Pointer);
-            to.Write(_disk, _data);
-            Pointer = to;
-        }
-    }
-
-    // A rebuild switches to a new, empty folder, which begins with no snapshot.
-    private StorePointer Cleared(StorePointer pointer, string reason) =>
-        pointer.Phase == RebuildPhase.Clearing
-            ? pointer
-            : new StorePointer(NextRowsName(_disk, _data, pointer), Index: 0, Term: 0, RebuildPhase.Clearing, reason);
 
     private static string AsideNameFor(string rows) => AsidePrefix + Path.GetExtension(rows).TrimStart('.');
 

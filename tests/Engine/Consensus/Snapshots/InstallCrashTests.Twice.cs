@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Consensus.Log.Simulation;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;
@@ -26,6 +27,25 @@ public sealed partial class InstallCrashTests
     }
 
     [Fact]
+    public void Node_that_gave_up_its_log_counts_only_after_catching_up()
+    {
+        var disk = new SimulatedDisk();
+        var folders = StoreFolders.Open(disk, Data);
+        folders.BeginRebuild("a corrupt log");
+
+        folders.EndRebuild();
+        Assert.Throws<InvariantException>(folders.State.OnLogReturned);
+        Assert.Throws<InvariantException>(folders.State.OnEmptyDirectory);
+        Assert.Throws<InvariantException>(() => folders.State.OnLogMissing("no log"));
+        Assert.Throws<InvariantException>(() => folders.SwitchToReplayed("store.9"));
+        Assert.Equal(RebuildPhase.Clearing, StorePointer.Read(disk, Data).Phase);
+
+        folders.State.OnLogQuarantined();
+        folders.EndRebuild();
+        Assert.Equal(RebuildPhase.None, StorePointer.Read(disk, Data).Phase);
+    }
+
+    [Fact]
     public async Task Crash_after_damage_was_noted_leaves_the_note_or_the_rebuild()
     {
         var finished = false;
@@ -36,7 +56,7 @@ public sealed partial class InstallCrashTests
                 var done = new Done();
                 var running = new SimulatedDisk();
                 await BeforeAsync(running, done);
-                StoreFolders.Open(running, Data).RecordDamage("a row can't be read");
+                StoreFolders.Open(running, Data).State.OnCorruptRows("a row can't be read");
 
                 // The note is on the disk when the process ends, whatever becomes of the machine then.
                 var disk = running.AfterCrash(Survival.Nothing);
