@@ -15,6 +15,12 @@ public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, I
     ValueTask ResignAsync(CancellationToken cancellation);
 
     /// <summary>
+    /// Reports a failed read of the rows. Returns true if only that read has to fail, and false if the caller must call
+    /// <see cref="Fail"/>.
+    /// </summary>
+    bool TryContain(StorageException failed) => false;
+
+    /// <summary>
     /// Ends the process because the rows can no longer be read or written, after recording on disk what the next start
     /// must know.
     /// </summary>

@@ -88,6 +88,9 @@ internal interface IReplicaHandler
     /// <inheritdoc cref="PrepareVoteChangeAsync"/>
     ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
 
+    /// <summary>Gives a leaving member its placement weight back, and returns whether that was committed.</summary>
+    Task<bool> CancelLeavingAsync(string node, CancellationToken cancellation);
+
     /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
     bool IsLeaving(string node);
 

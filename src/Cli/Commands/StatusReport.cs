@@ -29,6 +29,9 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         private init;
     }
 
+    /// <summary>The readiness checks that failed at the last probe, apart from a drain; null for none.</summary>
+    internal string? NotReady { get; private init; }
+
     /// <summary>
     /// Has the node write to its disk now. An idle node notices a hung disk only after seconds, and one of an earlier
     /// release only this way.
@@ -43,6 +46,7 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         // A node waits about this long for its probe, and then responds with the result of the previous one.
         var probeWait = TimeSpan.FromSeconds(1);
         var startedAt = time.GetTimestamp();
+        string[] lines = [];
         var failure = DiskFailure ?? await AskAsync();
         if (failure is null && time.GetElapsedTime(startedAt) >= 0.8 * probeWait)
         {
@@ -50,17 +54,18 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
             failure = await AskAsync();
         }
 
-        return this with
-        {
-            DiskFailure = failure,
-        };
+        var failing = lines
+            .Where(line => line is ['[', '-', ']', ..] && !line.StartsWith("[-]drained", StringComparison.Ordinal))
+            .Select(line => line[3..])
+            .ToList();
+        return this with { DiskFailure = failure, NotReady = failing.Count > 0 ? string.Join("; ", failing) : null };
 
         async Task<string?> AskAsync()
         {
             const string failed = "[-]store: ";
             try
             {
-                var lines = (await client.GetHealthAsync(Url, timeLimit + probeWait, cancellation)).Report.Split('\n');
+                lines = (await client.GetHealthAsync(Url, timeLimit + probeWait, cancellation)).Report.Split('\n');
                 return Array.Find(lines, line => line.StartsWith(failed, StringComparison.Ordinal))?[failed.Length..];
             }
             catch (RaftClusterException)

@@ -8,6 +8,8 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class ProgressChecks
 {
+    internal const string Ready = "ready";
+
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes)
     {
         var leader = ExaminedNode.LeaderOf(nodes);
@@ -23,6 +25,23 @@ internal static class ProgressChecks
         );
         return [.. causes, .. measuring.SelectMany(node => RoundTrips(node, explained))];
     }
+
+    /// <summary>Reports the nodes that are not ready, unless another finding already gives a reason.</summary>
+    internal static IEnumerable<Finding> NotReady(IReadOnlyList<ExaminedNode> nodes, Finding[] others) =>
+        from node in nodes
+        where node.View is { NotReady: not null, DiskFailure: null }
+        where
+            !others.Any(other =>
+                other is { Severity: > Severity.Note, Check: "leader" or "rebuild" or "lag" or "contact" or "copies" }
+                && (other.Node is null || other.Node == node.Name)
+            )
+        select new Finding(
+            Severity.Warning,
+            Ready,
+            node.Name,
+            $"is not ready: {node.View.NotReady}",
+            "Load balancers avoid this node. If that lasts, see the node's log."
+        );
 
     private static Finding? CauseAt(ExaminedNode node, ExaminedNode? leader) =>
         node.View switch

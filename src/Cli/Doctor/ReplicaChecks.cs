@@ -90,8 +90,14 @@ internal static class ReplicaChecks
                 Check,
                 node.Name,
                 message,
-                "Start all voters, so that they can repair the replica. If a majority of the disks "
-                    + "is lost, run 'raftctl table compare TABLE --accept-loss'."
+                "Start all voters, so that they can repair the replica. "
+                    + (
+                        node.View.Status?.Disk is { Aside: > 0 }
+                            ? "If it has a quarantined directory leaderless.damaged-*, that may have the only copy of "
+                                + "rows: see docs/operate/leaderless-repair.md for how to merge it. "
+                            : ""
+                    )
+                    + "If a majority of the disks is lost, run 'raftctl table compare TABLE --accept-loss'."
             );
     }
 

@@ -24,12 +24,17 @@ internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Ma
 /// <param name="timeout">How long a replica may be without progress before it loses its feeder.</param>
 internal sealed class FeederRules(string leader, TimeSpan timeout)
 {
+    private const int TimeoutsPerSample = 4;
+
     // A feeder that has failed a replica is tried again ever more rarely, because each try may stall that replica.
     private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _maxPause = TimeSpan.FromMinutes(10);
 
     private readonly Dictionary<string, Assignment> _replicas = [];
     private Dictionary<string, FeedView> _members = [];
+
+    // The followers at the last two samples. The older one shows what a feeder should long have.
+    private (FeedView[] Older, FeedView[] Newer, TimeSpan NextAt) _samples = ([], [], TimeSpan.Zero);
 
     public static TimeSpan TimeoutOf(ConsensusOptions options) => options.ElectionTimeout * 2;
 
@@ -53,6 +58,12 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
     public void Update(IReadOnlyList<FeedView> members, long configuration, TimeSpan now)
     {
         _members = members.ToDictionary(member => member.Id);
+        if (now >= _samples.NextAt)
+        {
+            FeedView[] followers = [.. members.Where(member => !member.IsReplica)];
+            _samples = (_samples.Newer, followers, now + (timeout * TimeoutsPerSample));
+        }
+
         foreach (var gone in _replicas.Keys.Where(id => _members.GetValueOrDefault(id) is not { IsReplica: true }))
         {
             _replicas.Remove(gone);
@@ -133,8 +144,14 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
             ? !feeder.IsReplica
             : feeder.Zone == replica.Zone && (!feeder.IsReplica || FeederOf(feeder.Id) == leader);
 
-    private static bool Suits(FeedView feeder, FeedView replica) =>
-        feeder is { Responds: true, IsHealthy: true } && feeder.Match >= replica.Match;
+    private bool Suits(FeedView feeder, FeedView replica) =>
+        feeder is { Responds: true, IsHealthy: true } && feeder.Match >= replica.Match && !Lags(feeder, replica);
+
+    // Only a follower that could take its place counts: a zone behind a slow link lags whoever feeds it. A replica that
+    // gets a snapshot would lose it by a change.
+    private bool Lags(FeedView feeder, FeedView replica) =>
+        replica.Match > 0
+        && Array.Exists(_samples.Older, other => other.Match > feeder.Match && MayFeed(other, replica));
 
     private bool Waits(Assignment assignment) =>
         _members.GetValueOrDefault(assignment.Feeder!)?.Match < assignment.ListedAt;

@@ -143,6 +143,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     public ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation) =>
         Core.KnownLeader.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval * 2, cancellation);
 
+    public bool TryContain(StorageException failed) => _parts.Scrubber.TryContain(failed);
+
     public void Fail(StorageException failed) =>
         _parts.StopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 

@@ -136,7 +136,10 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                 snapshots,
                 snapshotRate,
                 () => core.Peers.Find(member.Id)?.Supply?.Term,
-                failed => core.LeadershipChanges.FailAsync(failed, stopOnStoreFailure),
+                failed =>
+                    Scrubber.TryContain(failed)
+                        ? Task.CompletedTask
+                        : core.LeadershipChanges.FailAsync(failed, stopOnStoreFailure),
                 stopOnStoreFailure,
                 options.Measures,
                 time,

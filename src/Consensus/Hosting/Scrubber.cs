@@ -49,6 +49,32 @@ internal sealed partial class Scrubber(
         _suspected.TrySetResult();
     }
 
+    /// <summary>
+    /// Keeps the only voter running after a read has found corruption. Nobody could rebuild it, and it might not start
+    /// again, so this is the last chance to export its other rows. It rejects writes until a pass finds them safe.
+    /// </summary>
+    public bool TryContain(StorageException failed)
+    {
+        var failure = new Failure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message, IsInRows: true);
+        if (
+            failed.Fault != StorageFault.Corrupt
+            || !core.Peers.LocalVotes
+            || WhyWritesAreUnsafe(failure) is not { } why
+        )
+        {
+            return false;
+        }
+
+        if ((options.Measures.CorruptOnlyRows ?? options.Measures.CorruptOnlyReplica) is null)
+        {
+            options.Measures.CorruptOnlyRows = options.Measures.CorruptOnlyReplica = why;
+            Log.FoundByRead(logger, failed.Message);
+        }
+
+        Suspect(failed);
+        return true;
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -229,5 +255,8 @@ internal sealed partial class Scrubber(
     {
         [LoggerMessage(1246, LogLevel.Error, "the background integrity check (scrub) found corruption: {Damage}")]
         public static partial void Found(ILogger logger, string damage);
+
+        [LoggerMessage(1250, LogLevel.Error, "a read found corruption, so the only voter rejects writes: {Damage}")]
+        public static partial void FoundByRead(ILogger logger, string damage);
     }
 }

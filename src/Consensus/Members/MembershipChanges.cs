@@ -90,11 +90,27 @@ internal sealed partial class MembershipChanges(
 
     /// <summary>Makes a change, or returns the reason why not.</summary>
     /// <param name="cancellation">Ends the wait for its commit: the response is then unknown.</param>
-    /// <remarks>
+    public async ValueTask<MembershipResponse> ChangeAsync(MemberChange change, CancellationToken cancellation)
+    {
+        var response = await AttemptAsync(change, cancellation);
+        return
+            change is MemberChange.Remove
+            && response
+                is MembershipResponse.Rejected
+                {
+                    Reason: MembershipRejection.WouldLoseQuorum or MembershipRejection.NobodyToLead
+                } final
+            ? await _replicas.AbandonRemovalAsync(change.Id, final, View, cancellation)
+            : response;
+    }
+
+    public void OnElected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
+
+    /// <summary>
     /// The replicas may take hours to get ready, while the caller retries, and may need another membership change
     /// first. So only step 3 excludes other changes, and it checks the rules again.
-    /// </remarks>
-    public async ValueTask<MembershipResponse> ChangeAsync(MemberChange change, CancellationToken cancellation)
+    /// </summary>
+    private async ValueTask<MembershipResponse> AttemptAsync(MemberChange change, CancellationToken cancellation)
     {
         try
         {
@@ -156,8 +172,6 @@ internal sealed partial class MembershipChanges(
             return new MembershipResponse.NotLeader();
         }
     }
-
-    public void OnElected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
 
     private MemberHealth HealthOf(string id, long term)
     {

@@ -88,6 +88,37 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         return new ReplicaVerdict(Reject(handler, change, view(), obstacle, isDead, started), Warning: null);
     }
 
+    /// <summary>Undoes what earlier attempts at a removal have begun, now that its caller will not retry.</summary>
+    public async Task<MembershipResponse.Rejected> AbandonRemovalAsync(
+        string id,
+        MembershipResponse.Rejected rejection,
+        MembershipView view,
+        CancellationToken cancellation
+    )
+    {
+        if (Handler is not { } handler || !handler.IsLeaving(id))
+        {
+            return rejection;
+        }
+
+        var note = $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'";
+        try
+        {
+            // An unresponsive member stays marked, or the next attempt could take it for dead, and lose its rows.
+            cancellation.ThrowIfCancellationRequested();
+            if (rules.Responds(view, id) && await handler.CancelLeavingAsync(id, cancellation))
+            {
+                note = $"The removal is cancelled, and {id} has its placement weight again";
+            }
+        }
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        {
+            // The caller still needs the reason for the rejection.
+        }
+
+        return new MembershipResponse.Rejected(rejection.Reason, $"{rejection.Detail}. {note}");
+    }
+
     /// <summary>Words the rejection of a change, and records whether its member is now leaving.</summary>
     private MembershipResponse.Rejected Reject(
         IReplicaHandler handler,

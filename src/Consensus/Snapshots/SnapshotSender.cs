@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </summary>
 /// <param name="rate">Limits the bytes that are sent per second.</param>
 /// <param name="currentTerm">The term in which this node supplies the follower. A change ends the transfer.</param>
-/// <param name="fail">Ends the node because its own rows can't be read.</param>
+/// <param name="fail">Reports that this node's rows can't be read. That ends it, unless it is the only voter.</param>
 /// <param name="stop">Ends the process, with an exit code and a reason.</param>
 internal sealed partial class SnapshotSender(
     Member to,
@@ -156,6 +156,7 @@ internal sealed partial class SnapshotSender(
         catch (StorageException failed)
         {
             await fail(failed);
+            GiveUp(_maxPause, failed.Message);
         }
         catch (OperationCanceledException) when (_disposing.IsCancellationRequested)
         {
@@ -249,7 +250,7 @@ internal sealed partial class SnapshotSender(
         {
             // The term is unchanged, so the follower has rejected it, and may have found the copy corrupt. The copy
             // shares its files with this node's rows, so check them: if they are damaged, this throws a
-            // StorageException, which ends the node.
+            // StorageException.
             await OwnThread.RunAsync(() => RowStore.Verify(copy.Folder));
             throw;
         }

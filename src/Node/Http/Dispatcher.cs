@@ -192,6 +192,9 @@ internal sealed class Dispatcher(HttpServices api)
     {
         switch (failure)
         {
+            case StorageException corrupt when api.Consensus.TryContain(corrupt):
+                await RejectAsInternalAsync(call, "the request failed because it read corrupt data");
+                return;
             case StorageException failed:
                 // The state on disk is unknown from here on, so nothing more may be served.
                 api.Consensus.Fail(failed);
@@ -221,18 +224,20 @@ internal sealed class Dispatcher(HttpServices api)
                 return;
             default:
                 api.Failures.ReportRequest(call.Etcd?.Method.Name ?? $"{call.Method} {call.Route?.Path}", failure);
-                call.Etcd = call.Etcd is var (method, _) ? (method, StatusCode.Internal) : null;
-                await call.RejectAsync(
-                    new Problem(
-                        ProblemCode.Internal,
-                        "the request failed with an internal error; see the node's log for details"
-                    )
-                    {
-                        Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
-                    }
-                );
+                await RejectAsInternalAsync(call, "the request failed with an internal error");
                 return;
         }
+    }
+
+    private static ValueTask RejectAsInternalAsync(Call call, string detail)
+    {
+        call.Etcd = call.Etcd is var (method, _) ? (method, StatusCode.Internal) : null;
+        return call.RejectAsync(
+            new Problem(ProblemCode.Internal, $"{detail}; see the node's log for details")
+            {
+                Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
+            }
+        );
     }
 
     /// <summary>

@@ -287,6 +287,30 @@ public sealed class DoctorTests
         Assert.Equal(2, await new Prompt { Endpoints = away }.RunAsync("doctor"));
     }
 
+    [Theory, InlineData("fresh", 1), InlineData("drained", 0)]
+    public async Task Node_that_is_not_ready_is_a_warning_unless_it_is_drained(string check, int code)
+    {
+        await using var node = await FakeNode.StartAsync();
+        _ = node.On("GET", "/v1/cluster", 200, View("n1", node.Url, disk: false));
+        _ = node.Problem("GET", "/v1/node", 404, "no-such-resource", "not-applied");
+        _ = node.On("GET", "/readyz?verbose", 503, $"[+]store ok\n[-]{check}: why\nreadyz failed\n");
+        var prompt = new Prompt { Endpoints = node.Url };
+
+        Assert.Equal(code, await prompt.RunAsync("doctor", "--json"));
+        Assert.Equal(code == 1, prompt.Out.Contains($"is not ready: {check}: why", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void Advice_for_an_incomplete_replica_names_a_quarantined_directory()
+    {
+        var node = Patient("n3", "copies") with { View = Patient("n3", "aside").View };
+
+        Assert.Contains(
+            DoctorCommand.Examine([node]).Findings,
+            finding => finding.Do?.Contains("leaderless.damaged-", StringComparison.Ordinal) == true
+        );
+    }
+
     /// <summary>What <c>GET /v1/cluster</c> says at the only node, whose disk is low.</summary>
     internal static string View(string node, string url, bool disk = true) =>
         $$"""

@@ -84,6 +84,26 @@ public sealed class LostFileTests : ClusterTests
     }
 
     [Fact, Long]
+    public async Task Read_of_a_corrupt_row_fails_alone_and_stops_writes()
+    {
+        var random = new Random(1);
+        foreach (var key in (string[])["a", "b", "c", "d", "e"])
+        {
+            Assert.Equal(201, (await Only.Client.PutAsync(key, random.GetHexString(50_000))).Status);
+        }
+
+        await Only.StopAsync();
+        Only.Start();
+        await Only.ReadyAsync();
+        BitRot.FlipRows(Path.Combine(Data, "store"), 0.5);
+
+        Assert.Equal(500, (await Only.Client.GetAsync("c")).Status);
+        Assert.Equal(200, (await Only.Client.GetAsync("a")).Status);
+        await Only.SaysAsync("(scrub) found");
+        Assert.Equal("too-few-copies", (await Only.Client.PutAsync("f", "1")).Code);
+    }
+
+    [Fact, Long]
     public async Task Node_without_its_leaderless_rows_starts_only_when_told_to()
     {
         await WriteAsync();

@@ -56,6 +56,9 @@ spec:
             {{- with .Values.restore.toTime }}
             - --to-time={{ . }}
             {{- end }}
+            {{- if .Values.restore.keepDeadlines }}
+            - --keep-deadlines
+            {{- end }}
             {{- with .Values.restore.history }}
             - {{ include "raftcluster.literal" (printf "--history=%s" .) }}
             {{- end }}

@@ -27,6 +27,7 @@ internal sealed class LeaderlessFeature(LeaderlessNode? replicas) : IFeature
             node.Add(replicas);
             node.Add(node.Leaderless);
             node.Health.IncompleteReplicas = () => replicas.HasTables ? replicas.IncompleteTables : null;
+            node.Health.LeaderlessWriteAge = () => replicas.Local.Current?.WriteAge;
         }
 
         var metrics = node.Diagnosis.Metrics;

@@ -48,6 +48,12 @@ internal sealed class Health(
     /// </summary>
     public Func<int?> IncompleteReplicas { get; set; } = static () => null;
 
+    /// <summary>How long the current write to the leaderless tables has taken. They may have their own disk.</summary>
+    public Func<TimeSpan?> LeaderlessWriteAge { get; set; } = static () => null;
+
+    /// <summary>The limit is long, because a heavy load delays these writes on all nodes at once.</summary>
+    internal TimeSpan MaxLeaderlessWriteAge { get; set; } = TimeSpan.FromSeconds(30);
+
     /// <summary>Whether this node's disk is low. Its replica then accepts no rows.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
@@ -103,7 +109,7 @@ internal sealed class Health(
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", notApplied ?? (hasLimit ? null : stale)),
             .. hasLimit ? [new("fresh", stale)] : Array.Empty<Check>(),
-            new("store", WhyStalled(status) ?? (probesDisk ? ProbeDisk() : null)),
+            new("store", WhyStalled(status) ?? WhyLeaderlessStalled() ?? (probesDisk ? ProbeDisk() : null)),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
             .. IncompleteReplicas() is { } incomplete
                 ? [new("copies", WhyIncomplete(incomplete))]
@@ -121,6 +127,14 @@ internal sealed class Health(
 
     private static string? WhyStalled(ConsensusStatus status) =>
         status.DiskHealth == DiskHealth.Stalled ? status.DiskProblem : null;
+
+    private string? WhyLeaderlessStalled() =>
+        LeaderlessWriteAge() is { } age && age > MaxLeaderlessWriteAge
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"a write to the leaderless tables has waited for the disk for {age.TotalSeconds:0} s"
+            )
+            : null;
 
     private string? WhyNoLeader(ConsensusStatus status) =>
         status switch

@@ -33,8 +33,8 @@ internal static class FolderSizes
             }
             else if (name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal))
             {
-                // A snapshot that is being sent. A file with the same name and length as one of the rows' is a hard
-                // link to it, and takes no additional space.
+                // A snapshot that is being sent. A file with the same name, length and modification time as one of the
+                // rows' is a hard link to it, and takes no additional space.
                 var notLinked = files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes);
                 usage = usage with { Snapshots = usage.Snapshots + notLinked };
             }
@@ -98,16 +98,16 @@ internal static class FolderSizes
         }
     }
 
-    private static List<(string Name, long Bytes)> Files(string folder)
+    private static List<(string Name, long Bytes, DateTime Modified)> Files(string folder)
     {
-        var files = new List<(string, long)>();
+        var files = new List<(string, long, DateTime)>();
         try
         {
             foreach (var file in new DirectoryInfo(folder).EnumerateFiles())
             {
                 try
                 {
-                    files.Add((file.Name, file.Length));
+                    files.Add((file.Name, file.Length, file.LastWriteTimeUtc));
                 }
                 catch (FileNotFoundException)
                 {

@@ -258,6 +258,14 @@ internal sealed class BackupLocation : IDisposable
             var recent = seen.Without(file => file.CreatedAt < start.Time);
             if (recent.RangeOf(target with { Revision = target.Revision ?? seen.Files[^1].Revision }) is not null)
             {
+                if (target == default)
+                {
+                    Warn(
+                        $"only files dated after {start.Time:u} were considered. If the nodes' clocks were set back "
+                            + "further, find the newest revision with 'backup list', and specify --to-revision"
+                    );
+                }
+
                 return (recent, IsWhole: false);
             }
         }

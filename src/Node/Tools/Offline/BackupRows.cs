@@ -19,7 +19,7 @@ internal static class BackupRows
     /// verified, a row without a key marks the end of each table.
     /// </summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
-    public static void Print(BackupInput file, Stream output)
+    public static void Print(BackupInput file, Stream output, TextWriter error)
     {
         using (var reader = file.Open())
         {
@@ -57,6 +57,18 @@ internal static class BackupRows
 
         output.Write(ends.WrittenSpan);
         output.Flush();
+        WarnIfLocal(file, header, error);
+    }
+
+    public static void WarnIfLocal(BackupInput file, BackupHeader header, TextWriter error)
+    {
+        if (header.IncompleteTables is { IsDefault: false } incomplete)
+        {
+            error.WriteLine(
+                $"raftcluster-node: {file.Name} is a local backup, so rows may be missing"
+                    + (incomplete.IsEmpty ? "" : $": it reached too few replicas of {string.Join(", ", incomplete)}")
+            );
+        }
     }
 
     /// <summary>Copies the rows of the tables whose ids are selected, and verifies the whole backup.</summary>

@@ -97,7 +97,8 @@ internal sealed record SurvivingFolder(string Path)
 
         try
         {
-            return found.ReadIdentity().ReadPointer().ReadLog(skips).ReadRows().ReadMembers();
+            var node = found.ReadIdentity().ReadPointer();
+            return (node.HasLostWholeLog() ? node.ReadRowsAlone(skips) : node.ReadLog(skips).ReadRows()).ReadMembers();
         }
         catch (Exception unread)
             when (unread is IOException or UnauthorizedAccessException or StorageException or LogDamageException)
@@ -202,24 +203,46 @@ internal sealed record SurvivingFolder(string Path)
             return found.WithProblem("it has no vote file that matches its log");
         }
 
-        if (found.Damage.IsEmpty || remains.Exists(one => one is { HasEnd: true, Last.Index: > 0 }))
+        return found.Damage.IsEmpty || remains.Exists(one => one is { HasEnd: true, Last.Index: > 0 })
+            ? found
+            : found.WithLostEnd(skips);
+    }
+
+    /// <summary>Whether the log is gone, or was replaced by an empty one that no leader has written to.</summary>
+    private bool HasLostWholeLog()
+    {
+        if (Identity is null || (!Logs.IsEmpty && !IsHalfRecovered))
         {
-            return found;
+            return false;
         }
 
-        var lost = index + 1;
+        var log = new LogTool.LogLocation(System.IO.Path.Combine(Path, LogFolder.Name), LockHolder: null);
+        var mayBeReplaced = Pointer!.Phase == RebuildPhase.WithoutLog || IsHalfRecovered;
+        return LogFolder.IsGone(LocalDisk.Instance, Path) || (mayBeReplaced && Verification.Of(log).VoteTerm == 0);
+    }
+
+    private SurvivingFolder ReadRowsAlone(IReadOnlySet<long> skips)
+    {
+        var found = WithDamage("its log is missing").ReadRows(hasLog: false);
+        return found.Last.Index > 0 ? found.WithLostEnd(skips) : found.WithProblem("it has neither a log nor rows");
+    }
+
+    /// <summary>The entries after <see cref="Last"/> are lost, which the operator must accept.</summary>
+    private SurvivingFolder WithLostEnd(IReadOnlySet<long> skips)
+    {
+        var lost = Last.Index + 1;
         return skips.Contains(lost)
-            ? found.WithDamage($"the end of its log is LEFT OUT, from entry {lost}; it may have been acknowledged") with
+            ? WithDamage($"the end of its log is LEFT OUT, from entry {lost}; it may have been acknowledged") with
             {
                 AbandonedFrom = lost,
             }
-            : found.WithProblem(
+            : WithProblem(
                 "the end of its log is lost. If no other directory has it, accept the loss with "
                     + $"{RecoverCommand.Skip} {lost}"
             );
     }
 
-    private SurvivingFolder ReadRows()
+    private SurvivingFolder ReadRows(bool hasLog = true)
     {
         var pointer = Pointer!;
         var others = Directory.GetDirectories(Path, $"{StorePointer.First.Folder}*").Order(StringComparer.Ordinal);
@@ -245,7 +268,8 @@ internal sealed record SurvivingFolder(string Path)
             HistorySpan = new HistorySpan(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Time),
             AppliedIndex = Math.Max(rows.Index, new CommitMarker(LocalDisk.Instance, Path).Read()?.Index ?? 0),
         };
-        return rows.Index > last.Index && !((pointer.HasAside || AbandonedFrom is not null) && Term >= rows.Term)
+        return
+            hasLog && rows.Index > last.Index && !((pointer.HasAside || AbandonedFrom is not null) && Term >= rows.Term)
             ? found.WithProblem(
                 $"its rows are applied up to entry {rows.Index}, and its log ends at {last.Index}: the end of the "
                     + "log is lost"

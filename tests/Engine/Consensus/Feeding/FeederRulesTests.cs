@@ -58,6 +58,30 @@ public sealed class FeederRulesTests
         Assert.Equal("n1", At(2, Voter("n2") with { Match = 0 }, Replica("r1")));
     }
 
+    [Theory, InlineData(10, null, "n3"), InlineData(90, null, "n2"), InlineData(10, "b", "n2")]
+    public void Feeder_that_lags_for_seconds_is_replaced_within_its_zone(int rate, string? zone, string feeder)
+    {
+        for (var second = 0; second < 12; second++)
+        {
+            var (slow, fast) = (20 + (rate * second), 20 + (100 * second));
+            At(
+                second,
+                Voter("n2", zone) with
+                {
+                    Match = slow,
+                },
+                Voter("n3") with
+                {
+                    Match = fast,
+                },
+                Replica("r1", zone, slow)
+            );
+            _rules.OnReport(_rules.FeederOf("r1")!, ["r1"], TimeSpan.FromSeconds(second));
+        }
+
+        Assert.Equal(feeder, _rules.FeederOf("r1"));
+    }
+
     [Fact]
     public void An_outage_of_a_whole_zone_changes_no_feeder()
     {

@@ -114,6 +114,41 @@ public sealed class ReplicaGateTests
         Assert.Equal("n1, n3 (learner)", (await cluster.ChangeAsync(_removal, Token)).Configuration.ToString());
     }
 
+    [Fact]
+    public async Task Removal_that_would_lose_the_quorum_is_cancelled()
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        var leader = await cluster.LeaderAsync(Token);
+        _rows.HasBegunToLeave = true;
+        leader.ReplicaNodes.ReplicaHandler = _rows;
+
+        await Eventually.HoldsAsync(
+            "the removal is rejected",
+            async () =>
+                await leader.ChangeMembersAsync(new MemberChange.Remove("n1"), Token)
+                    is MembershipResponse.Rejected { Reason: MembershipRejection.WouldLoseQuorum }
+        );
+
+        Assert.False(_rows.HasBegunToLeave);
+    }
+
+    [Fact]
+    public async Task Unresponsive_member_stays_leaving_and_the_rejection_says_so()
+    {
+        _rows.HasBegunToLeave = true;
+        var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(_hour, 0));
+
+        var rejection = await _gate.AbandonRemovalAsync(
+            "n2",
+            new(MembershipRejection.WouldLoseQuorum, "no"),
+            view,
+            Token
+        );
+
+        Assert.True(_rows.HasBegunToLeave);
+        Assert.Contains("member set n2 --weight", rejection.Detail, StringComparison.Ordinal);
+    }
+
     /// <summary>Asks with no time to wait, as the view never changes.</summary>
     private async Task<MembershipResponse.Rejected?> AskAsync(
         MemberChange change,
@@ -142,6 +177,12 @@ public sealed class ReplicaGateTests
         public Task<RemovalWait?> Verdict { get; init; } = Task.FromResult<RemovalWait?>(new("it has rows", false));
 
         public TaskCompletionSource Asked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task<bool> CancelLeavingAsync(string node, CancellationToken cancellation)
+        {
+            HasBegunToLeave = false;
+            return Task.FromResult(true);
+        }
 
         public bool IsLeaving(string node) => HasBegunToLeave;
 

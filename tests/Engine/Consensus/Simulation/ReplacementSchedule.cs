@@ -66,6 +66,8 @@ internal sealed class ReplacementSchedule(CoreCluster cluster, Schedule schedule
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         default;
 
+    public Task<bool> CancelLeavingAsync(string node, CancellationToken cancellation) => Task.FromResult(false);
+
     public bool IsLeaving(string node) => false;
 
     public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>

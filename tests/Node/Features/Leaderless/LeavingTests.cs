@@ -35,6 +35,22 @@ public sealed class LeavingTests
         Assert.True(cluster[1].Node.IsLeaving("n4"));
     }
 
+    [Fact, Long]
+    public async Task Cancelled_removal_restores_the_weight_from_before_its_first_attempt()
+    {
+        await using var cluster = await TestPlacement.StartAsync(4, 4);
+        var node = cluster[1].Node;
+        await node.Placement.SetAsync("n4", zone: null, weight: 70, Token);
+        await node.PrepareLeavingAsync("n4", isAlive: true, Token);
+        await node.PrepareLeavingAsync("n4", isAlive: true, Token);
+        Assert.Equal(0, node.Placement.Settings.Of("n4").Weight);
+
+        Assert.True(await node.CancelLeavingAsync("n4", Token));
+
+        Assert.Equal(70, node.Placement.Settings.Of("n4").Weight);
+        Assert.False(node.IsLeaving("n4"));
+    }
+
     [Fact]
     public async Task Member_that_is_silent_is_not_marked_as_leaving()
     {

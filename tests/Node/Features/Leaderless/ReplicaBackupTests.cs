@@ -184,10 +184,22 @@ public sealed class ReplicaBackupTests : IDisposable
         Assert.Null(placement.RejectBackup([FirstRowOf(tuesday)]));
     }
 
+    [Theory, InlineData("local", true), InlineData("linearizable", false)]
+    public async Task Loading_rows_warns_of_a_local_backup(string consistency, bool warns)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await FillAsync(node, "carts", "a");
+        using var error = new StringWriter();
+
+        BackupRows.Print(BackupInput.Of(await SaveAsync(node, "full", "", 3, consistency)), Stream.Null, error);
+
+        Assert.Equal(warns, error.ToString().Contains("rows may be missing", StringComparison.Ordinal));
+    }
+
     private static StoredReplicaRow FirstRowOf(string backup)
     {
         using var output = new MemoryStream();
-        BackupRows.Print(BackupInput.Of(backup), output);
+        BackupRows.Print(BackupInput.Of(backup), output, TextWriter.Null);
         ReadOnlySpan<byte> rows = output.ToArray();
         return ReplicaDump.ReadNext(ref rows)!.Value;
     }
@@ -209,9 +221,16 @@ public sealed class ReplicaBackupTests : IDisposable
         return (output.ToString(), error.ToString());
     }
 
-    private async Task<string> SaveAsync(TestNode node, string name, string query, int format)
+    private async Task<string> SaveAsync(
+        TestNode node,
+        string name,
+        string query,
+        int format,
+        string consistency = "linearizable"
+    )
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, $"/v1/snapshot{query}");
+        request.Headers.Add("Raft-Consistency", consistency);
         request.Headers.Add("Accept", format == 3 ? "application/vnd.raftcluster.backup; format=3" : "*/*");
         using var answer = await node.Http.SendAsync(request, Cancellation);
         var bytes = await answer.EnsureSuccessStatusCode().Content.ReadAsByteArrayAsync(Cancellation);

@@ -120,6 +120,30 @@ public sealed class HealthTests
     }
 
     [Fact]
+    public async Task Stalled_write_to_the_leaderless_tables_fails_readiness()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Services.Health.MaxLeaderlessWriteAge = TimeSpan.Zero;
+        using var disk = new ManualResetEventSlim();
+        var token = TestContext.Current.CancellationToken;
+        var write = node
+            .Leaderless.Local.Open()
+            .ChangeTablesAsync(tables =>
+            {
+                disk.Wait(token);
+                return tables;
+            });
+
+        await Eventually.HoldsAsync("it is reported", IsReportedAsync);
+        disk.Set();
+        await write;
+        await Eventually.HoldsAsync("it is over", async () => !await IsReportedAsync());
+
+        async Task<bool> IsReportedAsync() =>
+            (await node.GetAsync("/readyz")).Text.Contains("[-]store: a write to the", StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_cluster_is_shown_as_this_node_sees_it()
     {
         var (leader, follower) = await TestNode.PairAsync();

@@ -54,6 +54,16 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     }
 
     [Fact]
+    public void Checkpoint_without_hard_links_counts_in_full()
+    {
+        Write("store/000001.sst", 1000);
+        File.SetLastWriteTimeUtc(_folder.Sub("store/000001.sst"), DateTime.UnixEpoch);
+        Write("copy.1/000001.sst", 1000);
+
+        Assert.Equal(1000, FolderSizes.Of(_folder.Path, "store").Snapshots);
+    }
+
+    [Fact]
     public async Task Working_room_of_the_store_is_added_to_the_reserve()
     {
         var working = 4_000L;
@@ -103,6 +113,11 @@ public sealed class NodeSpaceTests : IAsyncDisposable
         Write("store/000001.sst", 1000);
         Write("store/000002.sst", 2000);
         Write("copy.1/000001.sst", 1000);
+        foreach (var link in Directory.GetFiles(_folder.Path, "000001.sst", SearchOption.AllDirectories))
+        {
+            File.SetLastWriteTimeUtc(link, DateTime.UnixEpoch);
+        }
+
         Write("copy.1/000000.sst", 300);
         Write("store.2/000009.sst", 40);
         Write("damaged.1/0000000000000001.log", 7);

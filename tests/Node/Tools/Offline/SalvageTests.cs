@@ -191,6 +191,36 @@ public sealed class SalvageTests : IDisposable
         Assert.Contains("LEFT OUT", await RecoversAllButAsync(Last), StringComparison.Ordinal);
     }
 
+    [Theory, Long, InlineData("stopped"), InlineData("restarted"), InlineData("interrupted")]
+    public async Task Rows_without_any_log_are_recovered_on_request(string state)
+    {
+        await MakeAsync();
+        foreach (var data in Folders)
+        {
+            Directory.Delete(Path.Combine(data, "log"), recursive: true);
+            if (state == "restarted")
+            {
+                await (await NodeStorage.OpenAsync(data, LostCluster.Members, false, SegmentBytes)).DisposeAsync();
+            }
+        }
+
+        await IsRejectedAsync("accept the loss with --skip-entry 171");
+        if (state == "interrupted")
+        {
+            var obstacle = Directory.CreateDirectory(Path.Combine(Folders[2], "store.current.new"));
+            Assert.NotEqual(ExitCode.Ok, (await RunAsync(["--skip-entry", "171"])).Code);
+            obstacle.Delete();
+        }
+
+        var (code, said) = await RunAsync(["--skip-entry", "171"]);
+
+        Assert.True(code == ExitCode.Ok, said);
+        await using var storage = await NodeStorage.OpenAsync(Folders[2], LostCluster.Members);
+        Assert.Null(storage.RebuildReason);
+        Assert.Equal(1, storage.Votes.Term);
+        Assert.All(Enumerable.Range(1, 170), row => Assert.Equal(ValueOf(row), storage.Rows.Value($"row/{row:d3}")));
+    }
+
     [Fact]
     public async Task Interrupted_recovery_lets_no_node_start_and_can_be_repeated()
     {

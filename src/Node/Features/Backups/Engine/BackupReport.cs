@@ -21,8 +21,13 @@ internal sealed record BackupReport(string Folder, ArchivedFile? Newest, DateTim
     /// <summary>The status of the segments; null if the node makes none.</summary>
     public SegmentReport? Segments { get; init; }
 
-    /// <summary>Why the last backup or the last segment failed; null if both succeeded.</summary>
-    public string? AnyError => Error ?? Segments?.Error;
+    public IBackupStore? Store { private get; init; }
+
+    /// <summary>Why the last backup or segment failed, or why the current upload waits; null if all is well.</summary>
+    public string? AnyError => Error ?? Segments?.Error ?? WhyWaiting;
+
+    private string? WhyWaiting =>
+        Upload is not null && Store?.Outage is { } outage ? $"an upload is waiting for the bucket: {outage}" : null;
 }
 
 /// <summary>The status of a node's segments.</summary>

@@ -53,7 +53,7 @@ internal sealed class MemoryBucket : IAsyncDisposable
         return bucket;
     }
 
-    public S3Store Open(string? encryption = null)
+    public S3Store Open(string? encryption = null, bool waitsOutOutages = false)
     {
         var options = new Dictionary<string, string?>
         {
@@ -68,6 +68,9 @@ internal sealed class MemoryBucket : IAsyncDisposable
                 TimeProvider.System,
                 NullLogger.Instance
             )
+            {
+                AlwaysWaitsOutOutages = waitsOutOutages,
+            }
         );
     }
 

@@ -131,8 +131,10 @@ public sealed class OldArchiveTests : IAsyncLifetime
     {
         await ArchiveAndAgeAsync();
         var before = _bucket.Pages;
-        (await RestoreAsync()).Reaches(_node.Node.Store.Applied);
+        var restore = await RestoreAsync();
+        restore.Reaches(_node.Node.Store.Applied);
         Assert.InRange(_bucket.Pages - before, 1, 3);
+        Assert.Contains("clocks were set back", restore.Error, StringComparison.Ordinal);
 
         var other = Owner with { Epoch = Owner.Epoch + 1 };
         _bucket.Objects[$"{other.History}/{other.Prefix}20200101T000000000Z-r1{BackupFormat.Suffix}"] = [];
@@ -315,6 +317,22 @@ public sealed class OldArchiveTests : IAsyncLifetime
         var newest = await RunAsync(verify);
         Assert.True(newest.Code == ExitCode.Ok, newest.Error);
         (await RunAsync([.. verify, "--all"])).Fails(ExitCode.Corrupt, segment);
+    }
+
+    [Fact, Long]
+    public async Task Upload_that_waits_for_the_bucket_shows_in_the_status()
+    {
+        using var store = _bucket.Open(waitsOutOutages: true);
+        _bucket.Fault = (_, key) => key.EndsWith(BackupFormat.Suffix, StringComparison.Ordinal) ? 503 : null;
+        _node.Start(store);
+
+        await Eventually.HoldsAsync(
+            "it is reported",
+            () => _node.Report.AnyError?.Contains("waiting for the bucket", StringComparison.Ordinal) == true
+        );
+        _bucket.Fault = static (_, _) => null;
+        await _node.CatchUpAsync();
+        await _node.StopAsync();
     }
 
     [Fact]

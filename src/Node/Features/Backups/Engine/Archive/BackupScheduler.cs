@@ -89,6 +89,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         source.Report = new BackupReport(store.Location, Newest: null, Next: null, Error: null)
         {
             IsEncrypted = schedule.Encryption is not null,
+            Store = store,
             Segments = schedule.ArchiveEvery is { } every ? new SegmentReport(every, time, time.GetTimestamp()) : null,
         };
         _segments = new SegmentArchiver(source, _archive, schedule, () => _wakeUps.Writer.TryWrite(true), time, log);

@@ -14,6 +14,9 @@ internal interface IBackupStore : IDisposable
     /// <summary>The folder's path, or the bucket's URL.</summary>
     string Location { get; }
 
+    /// <summary>The failure that a long upload is waiting out; null for none.</summary>
+    string? Outage => null;
+
     /// <summary>The path or URL that a new file gets.</summary>
     string AddressOf(string history, string name);
 

@@ -70,6 +70,9 @@ internal sealed partial class S3Connection : IDisposable
     /// <summary>Gets a warning before each long pause. By default it goes to the log.</summary>
     public Action<string> OnOutage { get; init; }
 
+    /// <summary>The failure behind the last such warning; null once a request has succeeded.</summary>
+    public string? Outage { get; private set; }
+
     /// <summary>Sends a request, and retries it after a transient failure.</summary>
     /// <param name="address">The URL of the object or prefix, for error messages.</param>
     /// <param name="send">Sends the request and reads its response.</param>
@@ -103,7 +106,7 @@ internal sealed partial class S3Connection : IDisposable
             {
                 var response = await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token);
                 S3Responses.Check(response);
-                (_hasSucceeded, _hasGivenUp) = (true, false);
+                (_hasSucceeded, _hasGivenUp, Outage) = (true, false, null);
                 return response;
             }
             catch (Exception failure) when (failure is not OutOfMemoryException)
@@ -128,6 +131,7 @@ internal sealed partial class S3Connection : IDisposable
                     pause = LongPause(attempt, failure);
                     if (pause >= TimeSpan.FromSeconds(1))
                     {
+                        Outage = error.Message;
                         OnOutage($"{error.Message}; trying again in {Duration.Format(pause)}");
                     }
                 }

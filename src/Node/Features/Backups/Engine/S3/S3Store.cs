@@ -15,6 +15,8 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 {
     public string Location => url.ToString();
 
+    public string? Outage => connection.Outage;
+
     /// <summary>
     /// The URL of backups that a listing has found below a longer prefix; null for none. The offline commands suggest
     /// it if the given URL has no backups.

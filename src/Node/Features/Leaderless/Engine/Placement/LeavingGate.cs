@@ -78,6 +78,20 @@ internal sealed class LeavingGate(
         return await HandOffAsync(node, cancellation);
     }
 
+    /// <inheritdoc cref="IReplicaHandler.CancelLeavingAsync"/>
+    public async Task<bool> CancelAsync(string node, CancellationToken cancellation)
+    {
+        var proposal = await services.Layouts.Rows.ChangeSettingsAsync(
+            settings =>
+                settings.Of(node) is { IsLeaving: true, FormerWeight: { } weight } member
+                    ? settings.With(node, member with { Weight = weight, IsLeaving = false })
+                    : settings,
+            cancellation
+        );
+        wakeMaintenance();
+        return proposal is not null && PlacementRows.IsDone(proposal);
+    }
+
     /// <summary>
     /// Marks a live member as leaving, and waits briefly until it has no rows left. Returns null then, and otherwise
     /// what the removal is still waiting for.
@@ -136,8 +150,17 @@ internal sealed class LeavingGate(
     /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
     /// </summary>
     private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
-        services.Gossip.MemberNames.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
-            ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
+        !settings.Of(node).IsLeaving
+        && services.Gossip.MemberNames.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
+            ? settings.With(
+                node,
+                settings.Of(node) with
+                {
+                    Weight = 0,
+                    IsLeaving = true,
+                    FormerWeight = diskMonitor.WithReports(settings).CandidateOf(node).Weight,
+                }
+            )
             : settings;
 
     /// <summary>

@@ -22,6 +22,9 @@ internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int?
 
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
     public bool IsFull { get; init; }
+
+    /// <summary>The weight that a leaving member had; null if a leader of an earlier release wrote the row.</summary>
+    public int? FormerWeight { get; init; }
 }
 
 /// <summary>
@@ -96,6 +99,11 @@ internal sealed record PlacementSettings(
                 json.WriteString("zone", placement.Zone);
                 json.WriteNumber("weight", placement.Weight ?? NoWeight);
                 json.WriteBoolean("leaving", placement.IsLeaving);
+                if (placement is { IsLeaving: true, FormerWeight: { } former })
+                {
+                    json.WriteNumber("formerWeight", former);
+                }
+
                 if (placement.IsFull)
                 {
                     json.WriteBoolean("full", true);
@@ -132,5 +140,6 @@ internal sealed record PlacementSettings(
         )
         {
             IsFull = json.TryGetProperty("full", out var full) && full.GetBoolean(),
+            FormerWeight = json.TryGetProperty("formerWeight", out var former) ? former.GetInt32() : null,
         };
 }

@@ -52,6 +52,9 @@ internal sealed class LocalReplica : IAsyncDisposable
     /// <summary>Whether a new write should wait for <see cref="DrainAsync"/> first.</summary>
     public bool IsBacklogged => _writer.IsBacklogged;
 
+    /// <inheritdoc cref="ReplicaWriter.WriteAge"/>
+    public TimeSpan WriteAge => _writer.WriteAge;
+
     /// <summary>
     /// The id of the cluster's history, and the gossip state, as last stored (see <see cref="FolderMetadata"/>); null
     /// for none.

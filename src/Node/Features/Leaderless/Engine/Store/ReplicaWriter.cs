@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.StateMachine.Storage;
 
@@ -33,6 +34,9 @@ internal sealed class ReplicaWriter(
     private long _waitingBytes;
     private bool _stopping;
 
+    // The timestamp at which the thread began its current write; 0 between writes.
+    private long _writingSince;
+
     /// <summary>In a simulation, which has no writer thread: whether an iteration of the writer is scheduled.</summary>
     private bool _isScheduled;
 
@@ -40,6 +44,10 @@ internal sealed class ReplicaWriter(
     /// Whether so many bytes are queued for the disk that a new write should wait for the queue first.
     /// </summary>
     public bool IsBacklogged => Volatile.Read(ref _waitingBytes) > MaxWaitingBytes;
+
+    /// <summary>How long the current write has taken so far; zero if there is none.</summary>
+    public TimeSpan WriteAge =>
+        Volatile.Read(ref _writingSince) is not 0 and var since ? Stopwatch.GetElapsedTime(since) : TimeSpan.Zero;
 
     /// <summary>Starts the thread. A simulation schedules the writes itself instead.</summary>
     public void Start()
@@ -217,7 +225,9 @@ internal sealed class ReplicaWriter(
     {
         while (batches.Count > 0)
         {
+            Volatile.Write(ref _writingSince, Stopwatch.GetTimestamp());
             var batchCount = records.WriteFirstBatches(batches);
+            Volatile.Write(ref _writingSince, 0);
             for (var index = 0; index < batchCount; index++)
             {
                 batches[index].OnCompleted(true);
