@@ -100,7 +100,9 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         }
 
         // Holding the writes would give the definition another version, which callers who share a table don't expect.
-        if (_patched is null && checks.All(static check => check.Error is null || check.OnlyLimitsSum))
+        // So only --protect-columns keeps a concurrent write from slipping past a check of sums.
+        var onlyLimitsSums = checks.All(static check => check.Error is null || check.OnlyLimitsSum);
+        if (_patched is null && onlyLimitsSums && !request.Node.Options.ProtectColumns)
         {
             return await PassAsync(patches: false, deadline);
         }

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;
 
@@ -48,6 +49,14 @@ internal static class HiddenColumns
             yield return $"rows show their values of {column.Name} again, if they have any from before it was omitted";
         }
 
+        foreach (var column in after.Columns.Where(each => before.Find(each.Name) is null))
+        {
+            if (before.FindFormer(column.Name) is not null && RiskOfRestoring(before, column) is { } risk)
+            {
+                yield return risk;
+            }
+        }
+
         var returning = FindStored(rows, table, Missing(after, before));
         if (returning.Count > 0)
         {
@@ -63,6 +72,26 @@ internal static class HiddenColumns
                 .Select(static column => column.Name)
                 .Where(name => other.IndexOf(name) < 0),
         ];
+
+    /// <summary>How rows may differ from before a column's drop, in ways that no check here can rule out.</summary>
+    private static string? RiskOfRestoring(TableDefinition table, Column column)
+    {
+        var isShared = !table.Sites.IsEmpty;
+        if (
+            isShared
+            && table.Conflicts == ConflictRule.Merge
+            && column is { Nullable: true, ValueInOlderRows: not null }
+        )
+        {
+            return $"rows that were created by 'add' now show the default of {column.Name}, even if they showed null "
+                + "before it was dropped. To keep null, drop the column again, and restore it without a default";
+        }
+
+        return column.Type.Format is not null && (isShared || table.Leaderless is not null)
+            ? $"old values of {column.Name} that have not been replicated yet stay hidden unless they have the "
+                + "column's format. To show them, drop the column again, and restore it with its former type"
+            : null;
+    }
 
     /// <summary>
     /// Which of the columns appear in the table's first rows. Only those are read, because defining a table must not

@@ -1,0 +1,58 @@
+using RaftCluster.StateMachine;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>A change of a shared table's columns alters no value silently.</summary>
+public sealed class SharedColumnTests
+{
+    private const string Sum = """{"name":"n","type":"number","merge":"sum"}""";
+    private const string Text = """{"name":"c","type":"string","nullable":true}""";
+    private const string Defaulted = """{"name":"c","type":"string","nullable":true,"default":"x"}""";
+    private const string Time = """{"name":"c","type":"string","format":"date-time","nullable":true}""";
+
+    [Fact]
+    public async Task Protected_column_becomes_no_sum_past_a_concurrent_long_number()
+    {
+        await using var eu = await StartAsync("eu", static options => options with { ProtectColumns = true });
+        await eu.WriteAsync("PUT", Table, """{"columns":[{"name":"n","type":"number"}]}""");
+        var isDefinition = false;
+        eu.Consensus.Proposing = entry => isDefinition |= entry.Span.IndexOf("\"columns\""u8) >= 0;
+        eu.Consensus.BeforeProposal = async () =>
+        {
+            if (isDefinition)
+            {
+                // This write was already on its way to the log when the rows were checked.
+                eu.Consensus.BeforeProposal = null;
+                await ProposeAsync(
+                    eu,
+                    new Operation.Put("t", "k"u8.ToArray(), """{"n":1e2000}"""u8.ToArray(), SystemTables.ContentType)
+                );
+            }
+        };
+
+        var rejected = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
+
+        Assert.Equal((409, "table-conflict"), (rejected.Status, rejected.Code));
+        await eu.SetAsync("k", """{"n":1}""");
+        await eu.WriteAsync("PUT", Table, Shared(Sum), $"If-Match: {(await eu.GetAsync(Table))["ETag"]}");
+    }
+
+    [Theory]
+    [InlineData(Defaulted, Defaulted, "now show the default of c")]
+    [InlineData(Text, Time, "have not been replicated yet")]
+    public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)
+    {
+        await using var eu = await StartAsync("eu");
+        eu.Consensus.StateVersion = EntryFormats.OfEnsuredTables;
+        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{dropped}"));
+        await eu.WriteAsync("PUT", Table, Shared(Sum));
+
+        var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{restored}"));
+
+        Assert.Contains(warning, response.Text, StringComparison.Ordinal);
+    }
+
+    private static string Shared(string columns) =>
+        $$"""{"sites":["eu","us"],"conflicts":"merge","columns":[{{columns}}]}""";
+}
