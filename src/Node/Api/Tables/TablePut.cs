@@ -85,7 +85,16 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
     )
     {
         // An error is ignored here, because this node's table may be stale. Prepare calls this again, and reports it.
-        _ = Specify(RequestRouter.Find(request.Node, table), ref specified);
+        var existing = RequestRouter.Find(request.Node, table);
+        _ = Specify(existing, ref specified);
+        if (
+            isForced
+            && existing is not null
+            && await request.Node.Sites.PrepareTakeoverAsync(existing, specified.Definition, deadline) is { } behind
+        )
+        {
+            return new Decision(Proposal: null, behind);
+        }
 
         // Only a table without a leader whose n is a number, and not "all", can be placed.
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } leaderless)

@@ -146,6 +146,9 @@ public sealed partial record NodeOptions
     )]
     public bool StrictHomes { get; init; }
 
+    [SwitchOption("strict-takeover", "catch up with a table's remaining sites before taking over a home by force")]
+    public bool StrictTakeover { get; init; }
+
     [SwitchOption(
         "trust-first-site",
         "let a session skip a lost site that the first of the table's sites does not list"

@@ -26,7 +26,7 @@ internal sealed class OptionSources
     /// </summary>
     public const string ProductionProfile =
         "--first-start=all --max-write-work=5000 --protect-columns --strict-homes --strict-removal "
-        + "--strict-revocation --unique-ids";
+        + "--strict-revocation --strict-takeover --unique-ids";
 
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;

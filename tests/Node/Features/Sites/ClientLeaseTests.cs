@@ -61,6 +61,33 @@ public sealed class ClientLeaseTests
         Assert.All([eu, us], static site => Assert.Equal(0, Assert.Single(site.RowsOf()).Lease));
     }
 
+    [Theory, Long]
+    [InlineData("\"newest\"")]
+    [InlineData("\"merge\"")]
+    [InlineData("\"home\",\"home\":{\"\":\"eu\"}")]
+    public async Task Row_saved_as_the_console_does_stays_on_another_sites_lease(string rule)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":{{rule}}}""", eu, us);
+        var lease = await GrantAsync(eu, "1h");
+        await eu.SetAsync($"k?lease={lease}", "{}");
+        await us.SeesAsync("k", "{}");
+        var read = await us.GetAsync($"{Table}/rows/k");
+
+        await us.WriteAsync(
+            "PUT",
+            $"{Table}/rows/k?lease={read["Raft-Lease"]}",
+            """{"n":1}""",
+            $"If-Match: {read["ETag"]}"
+        );
+
+        await eu.SeesAsync("k", """{"n":1}""");
+        Assert.Equal($"{lease}", (await eu.GetAsync($"{Table}/rows/k"))["Raft-Lease"]);
+        await eu.WriteAsync("DELETE", $"/v1/leases/{lease}");
+        await us.SeesAsync("k", null);
+    }
+
     [Fact]
     public async Task Older_site_hears_of_the_lease_only_after_its_upgrade()
     {

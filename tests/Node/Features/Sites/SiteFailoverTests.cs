@@ -206,6 +206,31 @@ public sealed class SiteFailoverTests
         Assert.Contains("is a standby", (await eu.GetAsync(Fit)).Text, StringComparison.Ordinal);
     }
 
+    [Theory, Long]
+    [InlineData("table home t us --force", false)]
+    [InlineData("table home t a=us --force", false)]
+    [InlineData("site remove eu --lost", false)]
+    [InlineData("site remove eu --lost", true)]
+    public async Task Strict_takeover_waits_for_a_third_site_unless_that_is_lost(string takes, bool isThirdLost)
+    {
+        const string Taken = """{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"us"}}""";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", static options => options with { StrictTakeover = true });
+        await using var ap = await StartAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
+        await SeparateAsync(eu, us);
+        await SeparateAsync(ap, us);
+        await ap.SetAsync("a", "{}");
+        await SeparateAsync(eu, ap);
+
+        var early = await us.SendAsync("PUT", $"{Table}?force=true&wait=1s", Taken);
+
+        Assert.Equal((503, "not-caught-up", "eu"), (early.Status, early.Code, await us.HomeAsync()));
+        await (isThirdLost ? RunAsync(us, "site failover ap --force --yes") : LinkAsync(us, ap));
+        await RunAsync(us, takes);
+        Assert.Equal((isThirdLost ? 201 : 412, 201), (await ClaimAsync(us, "a"), await ClaimAsync(us, "ab")));
+    }
+
     [Fact]
     public async Task New_homes_of_a_standby_that_is_away_wait_for_its_failback()
     {

@@ -38,6 +38,11 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             ? null
             : SharingChange.InheritSharing(before, ref requested);
 
+    public ValueTask<Problem?> PrepareTakeoverAsync(Table table, TableDefinition requested, Deadline deadline) =>
+        node.Options.StrictTakeover
+            ? new ForcedTakeover(node, service).CatchUpAsync(table, requested, deadline)
+            : default;
+
     public ValidationError? DecideSharing(
         IRowReader rows,
         Table? existing,

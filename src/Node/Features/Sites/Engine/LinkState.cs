@@ -63,6 +63,9 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// </summary>
     public PageHead? CaughtUpHead { get; init; }
 
+    /// <summary>When <see cref="CaughtUpHead"/> was received.</summary>
+    public long? CaughtUpHeadAt { get; init; }
+
     /// <summary>What the comparison that runs here has found so far; null when none runs.</summary>
     public ComparedRows? Comparing { get; init; }
 

@@ -163,6 +163,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
             RemoteRound = head.Round,
             RemoteComparison = head.Compared,
             CaughtUpHead = isAtNewest ? WithOnlyTables(head, followed) : State.CaughtUpHead,
+            CaughtUpHeadAt = isAtNewest ? State.LastResponseAt : State.CaughtUpHeadAt,
         };
     }
 
