@@ -2,6 +2,7 @@
 
 tests/Platforms/run passes the directories of their programs, in that order.
 """
+
 import os
 import re
 import signal
@@ -12,8 +13,18 @@ from pathlib import Path
 from cluster import Cluster, Failed, Programs, Transport, ask, get, run, wait
 
 # Emulated nodes are slow. The log is short, so that a new node needs a snapshot.
-SETTINGS = ["--election-timeout", "10s", "--wait", "1m", "--disk-reserve", "0", "--snapshot-log", "1MiB",
-            "--keep-log", "0"]
+SETTINGS = [
+    "--election-timeout",
+    "10s",
+    "--wait",
+    "1m",
+    "--disk-reserve",
+    "0",
+    "--snapshot-log",
+    "1MiB",
+    "--keep-log",
+    "0",
+]
 
 
 def count(port: int, metric: str) -> float:
@@ -34,8 +45,14 @@ class MixedCluster:
         wait(f"{name} to be ready", lambda: ask(self.ports[name], "GET", "/readyz")[0] == 200)
 
     def raftctl(self, name: str, *arguments: object) -> bool:
-        done = run(self.platforms[name].raftctl, *arguments, environment={
-            "RAFT_ENDPOINTS": Transport.url(self.ports[name]), "RAFT_TOKEN_FILE": str(self.cluster.token_file)})
+        done = run(
+            self.platforms[name].raftctl,
+            *arguments,
+            environment={
+                "RAFT_ENDPOINTS": Transport.url(self.ports[name]),
+                "RAFT_TOKEN_FILE": str(self.cluster.token_file),
+            },
+        )
         if done.returncode != 0:
             raise Failed(f"raftctl of {name} exited with {done.returncode}: {done.stderr or done.stdout}")
         return True
@@ -55,11 +72,18 @@ class MixedCluster:
     def check_replicas(self) -> None:
         for name, port in self.ports.items():
             self.check_rows(name, port)
-        wait("one state hash", lambda: len({get(port, "/v1/cluster")["stateHash"] for port in self.ports.values()}) == 1)
+        wait(
+            "one state hash", lambda: len({get(port, "/v1/cluster")["stateHash"] for port in self.ports.values()}) == 1
+        )
 
     def lead(self, name: str) -> None:
-        wait(f"{name} to lead", lambda: get(self.ports[name], "/v1/cluster")["role"] == "leader"
-             or self.raftctl(name, "leader", "transfer", name))
+        wait(
+            f"{name} to lead",
+            lambda: (
+                get(self.ports[name], "/v1/cluster")["role"] == "leader"
+                or self.raftctl(name, "leader", "transfer", name)
+            ),
+        )
 
     def join_by_snapshot(self, name: str, leader: str) -> None:
         self.lead(leader)
@@ -87,8 +111,20 @@ class MixedCluster:
         with Cluster(self.platforms[target], self.cluster.folder / f"from {source}", [ports]) as restored:
             backup = restored.folder / "full.raftbackup"
             self.raftctl(source, "backup", "save", backup, "--node", source)
-            self.raftctl(target, "backup", "restore", backup, "--data", restored.folder / "r1", "--node", "r1",
-                         "--http", Transport.url(http), "--peer", f"127.0.0.1:{peer}")
+            self.raftctl(
+                target,
+                "backup",
+                "restore",
+                backup,
+                "--data",
+                restored.folder / "r1",
+                "--node",
+                "r1",
+                "--http",
+                Transport.url(http),
+                "--peer",
+                f"127.0.0.1:{peer}",
+            )
             self.check_rows(f"the restored {target}", restored.start("r1", settings=SETTINGS))
         print(f"a backup of {source} was restored on {target}", flush=True)
 
