@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Operations.Metrics;
 
 namespace RaftCluster.Tests.Replica;
 
@@ -56,6 +57,7 @@ public sealed class SampleTests
     {
         var package = Path.Combine(Repository.Root, "clients/typescript");
         Assert.SkipUnless(Directory.Exists($"{package}/dist"), "needs 'npm run build' in clients/typescript");
+        Assert.SkipUnless(PrometheusTools.Has("node"), "needs Node.js");
         await using var node = await TestNode.LeaderAsync();
         using var test = Process.Start(
             new ProcessStartInfo("node", [$"{package}/test/rxdb/{script}", $"http://{node.Self.Url.Authority}"])

@@ -149,6 +149,7 @@ public sealed record NodeIdentity
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     WriteIndented = true,
+    NewLine = "\n",
     RespectNullableAnnotations = true
 )]
 [JsonSerializable(typeof(NodeIdentity))]

@@ -52,7 +52,7 @@ public sealed class SnapshotReceiverTests
         Assert.Empty(_installed);
 
         Assert.Equal(SnapshotResponse.Installed, (await InstallAsync()).Answer);
-        Assert.Equal(["/node/store.1"], _installed);
+        Assert.Equal([Path.Combine("/node", "store.1")], _installed);
         Assert.Null(_receiver.Progress);
         foreach (var (file, content) in _manifest.Files.Zip(_contents))
         {

@@ -56,6 +56,7 @@ public sealed class DocumentTests : IAsyncLifetime
     [Fact]
     public async Task Unchanged_y_websocket_editors_merge_fold_and_show_cursors()
     {
+        Needs.NoWine("Node.js");
         var modules = Path.Combine(Repository.Root, "samples");
         Assert.SkipUnless(Directory.Exists($"{modules}/node_modules"), "needs 'npm ci' in samples");
         string[] arguments =

@@ -55,11 +55,14 @@ internal sealed partial class Prompt
     [GeneratedRegex("\u001b\\[[0-9;]*m")]
     private static partial Regex Colour();
 
+    private static string WithLineFeeds(StringWriter writer) =>
+        writer.ToString().Replace(Environment.NewLine, "\n", StringComparison.Ordinal);
+
     internal async Task<int> RunAsync(params string[] args)
     {
-        using var text = new StringWriter { NewLine = "\n" };
+        using var text = new StringWriter();
         using var bytes = new MemoryStream();
-        using var error = new StringWriter { NewLine = "\n" };
+        using var error = new StringWriter();
         using var input = new MemoryStream(Encoding.UTF8.GetBytes(Input));
         var terminal = new Terminal
         {
@@ -85,7 +88,7 @@ internal sealed partial class Prompt
         };
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Stop, TestContext.Current.CancellationToken);
         var code = await Raftctl.RunAsync(args, terminal, stop.Token);
-        (_out, _error) = (text + Encoding.UTF8.GetString(bytes.ToArray()), error.ToString());
+        (_out, _error) = (WithLineFeeds(text) + Encoding.UTF8.GetString(bytes.ToArray()), WithLineFeeds(error));
         return code;
     }
 }
