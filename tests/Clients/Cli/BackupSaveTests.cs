@@ -40,7 +40,7 @@ public sealed class BackupSaveTests : IDisposable
             Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("backup", "save", _folder.Sub("b.raftbackup"), "--json"));
             Assert.Equal("n1", JsonDocument.Parse(prompt.Out).RootElement.GetProperty("node").GetString());
             Assert.Contains(
-                "n2 made no backup, so n1 is asked: store in rows: no room",
+                "the backup from n2 failed, trying n1: store in rows: no room",
                 prompt.Error,
                 StringComparison.Ordinal
             );

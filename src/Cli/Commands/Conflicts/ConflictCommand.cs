@@ -41,7 +41,7 @@ internal static class ConflictCommand
         var table = new Argument<string>("table") { Description = "The table." };
         var open = new Option<bool>("--open")
         {
-            Description = "Only rows with an open conflict, not those with only losing versions.",
+            Description = "Only rows whose conflict awaits a decision, not those resolved automatically.",
         };
         var prefix = new Option<string?>("--prefix") { Description = "Only rows with this key prefix." };
         var command = new Command(

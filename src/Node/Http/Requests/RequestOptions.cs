@@ -67,7 +67,10 @@ internal sealed class RequestOptions : CallerOptions
                 // Unlike an option, it is not forwarded, because an older leader would reject it.
                 if (values.ToString() != node.SessionHistory.FinalIncarnation)
                 {
-                    return Problem.Malformed(HeaderNames.Hedge, $"{name} does not name this cluster; nothing was done");
+                    return Problem.Malformed(
+                        HeaderNames.Hedge,
+                        $"the header {name} has the id of another cluster; nothing was done"
+                    );
                 }
             }
             else if (name.StartsWith(HeaderNames.Prefix, StringComparison.OrdinalIgnoreCase))

@@ -105,7 +105,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             }
             catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
             {
-                return $"its rows can't be completed from these directories: {damaged.Reason}";
+                return $"its store can't be brought up to date from the logs in these directories: {damaged.Reason}";
             }
         }
 

@@ -99,7 +99,7 @@ public sealed class BackupFormatTests : IDisposable
         var whole = await FullAsync();
         Assert.Equal("b is not a backup: its header is wrong", Fault([.. "something else"u8], full: true));
         Assert.Equal(
-            "b is of format 6; this version reads 1 to 5",
+            "b has format 6; this version reads 1 to 5",
             Fault([.. whole[..8], 6, 0, 0, 0, .. whole[12..]], full: true)
         );
         Assert.Equal(
