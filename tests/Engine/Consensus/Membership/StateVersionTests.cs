@@ -123,7 +123,7 @@ public sealed class StateVersionTests
         var refused = await Assert.ThrowsAsync<PeerUnavailableException>(() =>
             link.ConfirmAsync(Cancellation).AsTask()
         );
-        Assert.Contains("n1 speaks protocol 4, and n3 protocol 5", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("n1 speaks protocol 4, but n3 speaks protocol 5", refused.Message, StringComparison.Ordinal);
     }
 
     [Theory, Long]
