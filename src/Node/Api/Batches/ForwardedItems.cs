@@ -90,7 +90,7 @@ internal sealed class ForwardedItems(BatchItem[] items, BatchRemainder? remainde
     /// </summary>
     private static bool HasNoOutcome(RequestContext request, BatchItem item, Proposal.Done later)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return rows.Position.Index >= later.Index
             && BatchWrite.KeyOf(request, item) is { } key
             && rows.FindStoredOutcome(key) is null
