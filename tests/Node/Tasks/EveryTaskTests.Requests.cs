@@ -33,6 +33,7 @@ public sealed partial class EveryTaskTests
 
     private static async Task LogInAsync(GuardedNode node)
     {
+        Needs.NoWine("PBKDF2");
         await node.DoAsync("POST /v3/auth/user/add {'name':'ann','password':'short'}");
         const string Login = "POST /v3/auth/authenticate {'name':'ann','password':'short'}";
 

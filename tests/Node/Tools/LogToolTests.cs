@@ -419,7 +419,7 @@ public sealed class LogToolTests : IDisposable
         var code = LogCommand.Run(words, output, error, () => false);
         return (
             code,
-            Encoding.UTF8.GetString(output.ToArray()).Split('\n', StringSplitOptions.RemoveEmptyEntries),
+            Encoding.UTF8.GetString(output.ToArray()).Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries),
             error.ToString()
         );
     }

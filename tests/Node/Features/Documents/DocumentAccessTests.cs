@@ -152,6 +152,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     [Fact]
     public async Task New_password_keeps_the_end_date()
     {
+        Needs.NoWine("PBKDF2");
         await MakeAsync("ada", """{"role":"write","ttl":"1h"}""");
         await _leader.SendAsync("POST", "/v3/auth/user/changepw", """{"name":"ada","password":"pw"}""", AsAdmin);
         Assert.Equal(200, (await LogInAsync("pw")).Status);

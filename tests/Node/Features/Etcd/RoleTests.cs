@@ -51,6 +51,7 @@ public sealed class RoleTests : IAsyncLifetime
     [InlineData("salted")]
     public async Task User_reads_the_log_only_while_it_is_granted_a_built_in_role(string password)
     {
+        Needs.NoWine("PBKDF2");
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = password });
         var signedIn = await _node.SendAsync(
             "POST",
@@ -197,6 +198,7 @@ public sealed class RoleTests : IAsyncLifetime
     [InlineData("root", true)]
     public async Task Only_administrators_see_the_hashes_of_passwords(string role, bool sees)
     {
+        Needs.NoWine("PBKDF2");
         const string Json = "Accept: application/json";
         await DoAsync("UserGrantRole", new AuthUserGrantRoleRequest { User = "ann", Role = role });
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = "1" });
@@ -339,6 +341,7 @@ public sealed class RoleTests : IAsyncLifetime
     [InlineData("a long password, with.dots and ü")]
     public async Task Any_password_logs_in_and_a_new_one_ends_the_old_token(string password)
     {
+        Needs.NoWine("PBKDF2");
         await DoAsync("UserChangePassword", new AuthUserChangePasswordRequest { Name = "ann", Password = password });
         var (nobody, look) = (new EtcdClient(_node), new AuthUserGetRequest { Name = "ann" });
 
@@ -368,6 +371,7 @@ public sealed class RoleTests : IAsyncLifetime
     [Fact]
     public async Task Roles_and_short_passwords_wait_for_state_version_5()
     {
+        Needs.NoWine("PBKDF2");
         await DoAsync("RoleAdd", new AuthRoleAddRequest { Name = "app" });
         var formats = new List<int>();
         _node.Consensus.Answer = transaction =>

@@ -436,7 +436,7 @@ public sealed class OptionReaderTests
             },
             {
                 "--config /nowhere/at/all --node n1 --data d",
-                "--config /nowhere/at/all can't be read: Could not find a part of the path '/nowhere/at/all'."
+                $"--config /nowhere/at/all can't be read: Could not find a part of the path '{Path.GetFullPath("/nowhere/at/all")}'."
             },
         };
 
@@ -545,6 +545,7 @@ public sealed class OptionReaderTests
     [Fact]
     public void A_folder_by_an_odd_name_is_used_when_it_has_data_and_is_not_made()
     {
+        Needs.Unix("file names with a carriage return");
         var folder = Directory.CreateTempSubdirectory("raft-odd-").FullName;
         var odd = Path.Combine(folder, "data\r");
         Assert.Equal(

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 
 namespace RaftCluster.Tests.Node.Features.SignIn;
@@ -6,12 +7,13 @@ namespace RaftCluster.Tests.Node.Features.SignIn;
 /// <summary>Serves OIDC discovery and a JWKS on loopback, and misbehaves on request.</summary>
 internal sealed class MockProvider : IDisposable
 {
-    private readonly HttpListener _listener = new();
+    // On Windows, an HttpListener needs the kernel's HTTP service.
+    private readonly TcpListener _listener;
     private int _fetches;
 
     public MockProvider()
     {
-        _listener.Prefixes.Add($"{Url}/");
+        _listener = new TcpListener(IPAddress.Loopback, new Uri(Url).Port);
         _listener.Start();
         _ = ServeAsync();
     }
@@ -35,44 +37,51 @@ internal sealed class MockProvider : IDisposable
 
     public static string SetOf(params string[] jwks) => $$"""{"keys":[{{string.Join(',', jwks)}}]}""";
 
-    public void Dispose() => _listener.Abort();
+    public void Dispose() => _listener.Dispose();
 
     private async Task ServeAsync()
     {
-        while (_listener.IsListening)
+        try
         {
-            try
+            while (true)
             {
-                Respond(await _listener.GetContextAsync());
+                _ = RespondAsync(await _listener.AcceptSocketAsync());
             }
-            catch (Exception ended) when (ended is HttpListenerException or ObjectDisposedException or IOException)
-            {
-                // The node has closed its connection, or the test has ended.
-            }
+        }
+        catch (Exception ended) when (ended is SocketException or InvalidOperationException)
+        {
+            // The test has ended.
         }
     }
 
-    private void Respond(HttpListenerContext http)
+    private async Task RespondAsync(Socket socket)
+    {
+        try
+        {
+            using var reader = new StreamReader(new NetworkStream(socket, ownsSocket: true));
+            if ((await reader.ReadLineAsync())?.Split(' ') is [_, var path, _])
+            {
+                await reader.BaseStream.WriteAsync(Encoding.UTF8.GetBytes(ResponseTo(path)));
+                await reader.ReadToEndAsync();
+            }
+        }
+        catch (IOException)
+        {
+            // The node has closed its connection.
+        }
+    }
+
+    private string ResponseTo(string path)
     {
         var body = $$"""{"issuer":"{{Url}}","jwks_uri":"{{JwksUrl ?? $"{Url}/jwks"}}"}""";
-        if (http.Request.RawUrl == "/jwks")
+        var status = IsOnlyOAuth && path != "/.well-known/oauth-authorization-server" ? 404 : 200;
+        if (path == "/jwks")
         {
             Interlocked.Increment(ref _fetches);
-            if (Status == 0)
-            {
-                return;
-            }
-
-            body = Jwks;
-            http.Response.StatusCode = Status;
-            http.Response.Headers["Location"] = $"{Url}/jwks";
+            (status, body) = (Status, Jwks);
         }
 
-        if (IsOnlyOAuth && http.Request.RawUrl is not ("/jwks" or "/.well-known/oauth-authorization-server"))
-        {
-            http.Response.StatusCode = 404;
-        }
-
-        http.Response.Close(Encoding.UTF8.GetBytes(body), willBlock: false);
+        var headers = $"Location: {Url}/jwks\r\nContent-Length: {Encoding.UTF8.GetByteCount(body)}";
+        return status == 0 ? "" : $"HTTP/1.1 {status} Mock\r\nConnection: close\r\n{headers}\r\n\r\n{body}";
     }
 }
