@@ -133,6 +133,7 @@ public sealed class ConflictTests
     [Fact]
     public async Task Full_page_of_a_table_without_a_leader_names_the_next_row()
     {
+        Needs.NoWine("sends of over 1024 buffers, which a response of over 4 MiB needs");
         await using var node = await TestNode.LeaderAsync();
         await ConflictAsync(node, isShared: false, "record");
         var value = $$"""{"s":"{{new string('v', 800_000)}}"}""";
@@ -150,6 +151,7 @@ public sealed class ConflictTests
     [Fact]
     public async Task Page_of_open_conflicts_reads_no_more_rows_than_its_bytes_allow()
     {
+        Needs.NoWine("sends of over 1024 buffers, which a response of over 4 MiB needs");
         await using var node = await TestNode.LeaderAsync();
         await ConflictAsync(node, isShared: true, "record");
         var value = $$"""{"s":"{{new string('v', 800_000)}}"}""";
