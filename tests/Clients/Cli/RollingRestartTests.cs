@@ -156,7 +156,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
 
         Assert.Equal(
             ExitCodes.Local,
-            await prompt.RunAsync("rolling-restart", "--exec", "echo no such unit {node} >&2; exit 5", "--yes")
+            await prompt.RunAsync("rolling-restart", "--exec", ">&2 echo no such unit {node}&& exit 5", "--yes")
         );
 
         Assert.Contains(
@@ -176,7 +176,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
 
         Assert.Equal(
             ExitCodes.Unavailable,
-            await prompt.RunAsync("rolling-restart", "--exec", "true", "--yes", "--within", "20s")
+            await prompt.RunAsync("rolling-restart", "--exec", "exit 0", "--yes", "--within", "20s")
         );
 
         Assert.Contains("n2 is not back within 20s: n2 was not restarted", prompt.Error, StringComparison.Ordinal);
@@ -293,7 +293,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     private string Log => Path.Combine(_folder.FullName, "log");
 
     /// <summary>What a supervisor would do: here it is only noted, and the scripted node sees its name.</summary>
-    private string Exec => $"echo '{{node}} restarted' >> '{Log}'";
+    private string Exec => $"echo {{node}} restarted>> \"{Log}\"";
 
     private string[] Happened() => File.Exists(Log) ? File.ReadAllLines(Log) : [];
 

@@ -59,8 +59,13 @@ internal sealed class RecordedCalls
             Directory.CreateDirectory(Path.Combine(folder, "disk")).FullName
         );
         var start = new ProcessStartInfo(
-            Environment.ProcessPath!,
-            ["-method", $"{test.TestClass.TestClassName}.{test.MethodName}", "-noLogo"]
+            "dotnet",
+            [
+                typeof(RecordedCalls).Assembly.Location,
+                "-method",
+                $"{test.TestClass.TestClassName}.{test.MethodName}",
+                "-noLogo",
+            ]
         )
         {
             RedirectStandardOutput = true,
