@@ -15,7 +15,7 @@ public sealed class MemberTests
         await Assertions
             .Expect(question)
             .ToContainTextAsync(
-                $"{stage.Leader.Id} stops taking writes, waits until {stage.Follower.Id} has everything"
+                $"{stage.Leader.Id} stops taking writes, waits until {stage.Follower.Id} has caught up"
             );
         await Assertions.Expect(question).ToContainTextAsync($"raftctl leader transfer {stage.Follower.Id}");
 

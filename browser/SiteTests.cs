@@ -24,7 +24,7 @@ public sealed class SiteTests
 
         await page.GetByRole(AriaRole.Link, new() { Name = "Sites" }).ClickAsync();
         await Assertions.Expect(page.Locator(".members tbody th")).ToHaveTextAsync("us");
-        await Assertions.Expect(page.Locator("td[data-name=State]")).ToContainTextAsync("suspended: ");
+        await Assertions.Expect(page.Locator("td[data-name=State]")).ToContainTextAsync("stalled: ");
         await Assertions.Expect(page.Locator("td[data-name=Tables]")).ToHaveTextAsync("orders");
         stage.NothingIsWrong();
     }

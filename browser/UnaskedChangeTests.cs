@@ -13,7 +13,7 @@ public sealed class UnaskedChangeTests
         await stage.SendAsync(HttpMethod.Put, "/v1/tables/carts", """{"leaderless":{"n":3}}""");
         var before = await stage.ReadAsync("/v1/tables/carts");
         await stage.ShowAsync(stage.Leader, "tables");
-        await Expect(page.Locator("tbody")).ToContainTextAsync("placed: 3 replicas of each row");
+        await Expect(page.Locator("tbody")).ToContainTextAsync("sharded: 3 replicas of each row");
         await stage.ShowAsync(stage.Leader, "table/carts");
 
         await page.Locator("#term-n").FillAsync("1");

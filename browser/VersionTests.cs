@@ -54,11 +54,11 @@ public sealed class VersionTests
             {
                 ("\uFEFF{\"age\":1e400}", "Valid JSON."),
                 ("""{"age":"7"}""", "takes number, not string"),
-                ("""{"age":1,"age":2}""", "stands twice"),
+                ("""{"age":1,"age":2}""", "appears twice"),
                 ("""{"agee":1}""", "no column “agee”"),
                 ("""{"age":01}""", "Line 1, column 8"),
                 (new string('[', 5_000), "nested too deeply"),
-                ("{\n  \"age\": 1,\n}", "Line 3, column 1: a name in double quotes"),
+                ("{\n  \"age\": 1,\n}", "Line 3, column 1: expected a name in double quotes"),
             }
         )
         {
@@ -97,7 +97,7 @@ public sealed class VersionTests
         await stage.SaysAsync("Changed meanwhile");
         await stage.PressAsync("Save the merged row");
         await Expect(page.Locator(".empty")).ToHaveTextAsync("No row of carts has conflicts.");
-        await stage.SaysAsync("42 is the merged row now.");
+        await stage.SaysAsync("Saved the merged row 42.");
         Assert.Equal(
             """{"same":1,"id":9007199254740993,"note":"new"}""",
             await stage.ReadAsync("/v1/tables/carts/rows/42")
@@ -129,7 +129,7 @@ public sealed class VersionTests
         await stage.Page.GetByLabel("brief").CheckAsync();
         await stage.PressAsync("Save the merged row");
 
-        await stage.SaysAsync("42 is the merged row now.");
+        await stage.SaysAsync("Saved the merged row 42.");
         var versions = await stage.ReadAsync("/v1/tables/carts/rows/42?conflicts=true");
         Assert.Contains("ttlMs", versions, StringComparison.Ordinal);
         stage.NothingIsWrong();

@@ -80,7 +80,7 @@ public sealed class DiskTests : ClusterTests
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
         var said = hurt.Log.LastWords();
         Assert.Contains(hurt.Settings.Data, said, StringComparison.Ordinal);
-        Assert.EndsWith("the next start rebuilds this node from the others", said, StringComparison.Ordinal);
+        Assert.EndsWith("the next start rebuilds this node from the other nodes", said, StringComparison.Ordinal);
 
         await ComesBackAsync(hurt, acknowledged);
         await hurt.SaysAsync("is reset, to be rebuilt from the other nodes");
@@ -120,7 +120,7 @@ public sealed class DiskTests : ClusterTests
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
         Assert.EndsWith(
-            "the next start rebuilds this node from the others",
+            "the next start rebuilds this node from the other nodes",
             hurt.Log.LastWords(),
             StringComparison.Ordinal
         );
@@ -149,7 +149,7 @@ public sealed class DiskTests : ClusterTests
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
         Assert.EndsWith(
-            "the next start rebuilds this node from the others",
+            "the next start rebuilds this node from the other nodes",
             hurt.Log.LastWords(),
             StringComparison.Ordinal
         );

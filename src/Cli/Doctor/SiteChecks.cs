@@ -87,7 +87,7 @@ internal static class SiteChecks
             yield return site.Reason == "starting"
                 ? new Finding(Severity.Note, Check, Node: null, $"the link to {site.Name} is starting")
                 : Warning(
-                    $"the link to {site.Name} is waiting: {why}",
+                    $"the link to {site.Name} is stalled: {why}",
                     "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md"
                 );
         }

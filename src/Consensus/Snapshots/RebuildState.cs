@@ -22,7 +22,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// OnReset            any                                  Clearing
 /// OnLogQuarantined   Clearing                             CatchingUp
 /// OnCaughtUp         New, WithoutLog, CatchingUp, None    None
-///                    Clearing                             Clearing
+///                    Clearing, DamageRecorded             unchanged
 /// </code>
 /// </remarks>
 internal sealed class RebuildState(IDisk disk, string data, StorePointer initial)
@@ -92,7 +92,7 @@ internal sealed class RebuildState(IDisk disk, string data, StorePointer initial
             }
 
             // Another thread may just have found new corruption, and be about to end the process.
-            if (Pointer.Phase != RebuildPhase.Clearing)
+            if (Pointer.Phase is not (RebuildPhase.Clearing or RebuildPhase.DamageRecorded))
             {
                 Move(
                     from: [RebuildPhase.New, RebuildPhase.WithoutLog, RebuildPhase.CatchingUp, RebuildPhase.None],

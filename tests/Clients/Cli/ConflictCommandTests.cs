@@ -85,7 +85,7 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         );
         Assert.Equal("a/1\twritten", _prompt.Out.TrimEnd());
         Assert.Contains(
-            "carts/b stays as it is: the command ended with exit code 3",
+            "carts/b was not resolved: the command ended with exit code 3",
             _prompt.Error,
             StringComparison.Ordinal
         );

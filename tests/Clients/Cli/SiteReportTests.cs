@@ -98,7 +98,7 @@ public sealed class SiteReportTests
     public void Doctor_warns_of_the_link_the_backlog_and_the_clock() =>
         Assert.Equal(
             [
-                "the link to us is waiting: it refuses",
+                "the link to us is stalled: it refuses",
                 "us has not confirmed this site's writes of the last 40s",
                 "the clock of us is 2s ahead",
             ],

@@ -128,7 +128,7 @@ internal static class ConflictRequests
             return Problem.Malformed(
                 "table",
                 $"{name} has no conflicts, since its leader orders all writes: "
-                    + $"only shared tables and those without a leader have them"
+                    + $"only shared and leaderless tables have them"
             );
         }
 

@@ -29,7 +29,7 @@ internal static class LeaseChecks
         milliseconds = 0;
         if (!Measures.TryReadTime(text, out var ttl))
         {
-            return Problem.Malformed("ttl", $"ttl is not a duration: {Duration.Syntax}");
+            return Problem.Malformed("ttl", $"ttl is not a duration; expected {Duration.Syntax}");
         }
 
         milliseconds = (long)ttl.TotalMilliseconds;

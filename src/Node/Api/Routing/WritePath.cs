@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 

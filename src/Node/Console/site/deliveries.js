@@ -33,7 +33,7 @@ export function siteFindings(add, { items, unlinked, unshared = [], backlogLimit
     const { name } = site;
     const warn = (id, what, todo, run = 'raftctl site list') => add('warning', `site-${id}-${name}`, what, todo, run);
     if (site.waits && site.reason !== 'starting') {
-      warn('waits', `Replication from ${name} is suspended: ${site.waits}`, 'Both sites continue independently.');
+      warn('waits', `Replication from ${name} is stalled: ${site.waits}`, 'Both sites continue independently.');
     } else if (!site.waits && site.lagMs > SITE_LAG_MS) {
       warn('lag', `Writes from ${name} arrive ${age(site.lagMs)} late.`, 'See whether the link catches up.');
     }

@@ -113,7 +113,7 @@ function describe({ site, to, phase, forced, waits }) {
 
 function stateOf(site) {
   if (site.waits !== null) {
-    return `suspended: ${site.waits}`;
+    return `stalled: ${site.waits}`;
   }
   if (site.copying !== null) {
     return `copies ${site.copying}`;

@@ -236,7 +236,7 @@ internal sealed class Subscription : IDeliveries
 
         if (table.Definition.Leaderless is not null)
         {
-            return $"{name} was recreated without a leader, so it has no change log";
+            return $"{name} was recreated as a leaderless table, so it has no change log";
         }
 
         return Definition.CheckColumns(table.Definition) is { } unfit
