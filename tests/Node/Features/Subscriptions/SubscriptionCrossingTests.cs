@@ -66,7 +66,7 @@ public sealed class SubscriptionCrossingTests : IDisposable
         var refused = await node.ExpectAsync(400, "PUT", "/v1/subscriptions/other", """{"table":"t"}""");
 
         Assert.Contains("a table with a leader", refused.Text, StringComparison.Ordinal);
-        Assert.Contains("without a leader", (await node.StatusAsync()).Text("reason"), StringComparison.Ordinal);
+        Assert.Contains("leaderless", (await node.StatusAsync()).Text("reason"), StringComparison.Ordinal);
         await node.ExpectAsync(409, "POST", $"{TestWorker.Path}/resume");
     }
 
