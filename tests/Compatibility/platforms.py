@@ -110,7 +110,7 @@ class MixedCluster:
         http, peer = ports = self.cluster.all_ports[-1]
         with Cluster(self.platforms[target], self.cluster.folder / f"from {source}", [ports]) as restored:
             backup = restored.folder / "full.raftbackup"
-            self.raftctl(source, "backup", "save", backup, "--node", source)
+            self.raftctl(source, "backup", "save", backup, "--node", source, "--timeout", "2m")
             self.raftctl(
                 target,
                 "backup",

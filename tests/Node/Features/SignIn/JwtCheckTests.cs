@@ -27,6 +27,7 @@ public sealed class JwtCheckTests : SignInFixture
     [Fact]
     public async Task Rejection_names_the_check_that_failed()
     {
+        Needs.Ecdsa();
         await DefineAsync("{'deny':['eve']}");
         var parts = Jwt().Split('.');
         var other = new TestKey("one");
@@ -78,6 +79,7 @@ public sealed class JwtCheckTests : SignInFixture
     [Fact]
     public async Task Jwt_at_the_edges_of_its_checks_is_accepted()
     {
+        Needs.Ecdsa();
         await DefineAsync();
 
         await ExpectAsync(200, "GET /v1/whoami", Jwt($"{{'exp':{Now}.5,'nbf':{Now + 60}}}"));
