@@ -188,7 +188,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             (named.Count, fitting.Count) switch
             {
                 (0, _) => $"the JWT's key {Jwt.Quote(id)} is unknown",
-                (_, 0) => $"the JWT's algorithm {algorithm} does not match the key that its kid names",
+                (_, 0) => $"the JWT's algorithm {algorithm} does not match its kid",
                 _ => "the JWT's signature is wrong",
             }
         );
