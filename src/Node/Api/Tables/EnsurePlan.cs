@@ -43,14 +43,7 @@ internal sealed class EnsurePlan
                 from name in HiddenColumns.Missing(Union.Definition, _wanted.Requested.Definition)
                 where Union.Definition.Find(name)!.MustBeGiven
                 select $"the table also has the required column {name}, and rejects a put without it"
-            )
-            .Concat(Restorations);
-
-    /// <summary>Warns of each dropped column that comes back, because the caller may be an outdated service.</summary>
-    public IEnumerable<string> Restorations =>
-        from change in Union.Changes
-        where change.Kind is "column-added" && _existing?.Definition.FindFormer(change.Name) is { IsOmitted: false }
-        select $"the column {change.Name} was dropped, and ensure restores it with its old values";
+            );
 
     public static Problem Unbuildable(string index, string reason, IEnumerable<string> keys) =>
         Conflict(

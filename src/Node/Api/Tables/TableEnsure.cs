@@ -164,7 +164,7 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
         {
             _isCreated |= defined.Version == 1;
             _changes.AddRange(union.Changes);
-            _warnings.AddRange(defined.Notes.Warnings.Concat(plan.Restorations));
+            _warnings.AddRange(defined.Notes.Warnings);
         }
         else if (result is IndexFound found && found.IsNew == plan.MissingIndexes[0].IsNew)
         {

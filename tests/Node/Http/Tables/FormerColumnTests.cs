@@ -56,18 +56,6 @@ public sealed class FormerColumnTests
         Assert.Equal("false", await ShownAsync(node));
     }
 
-    [Fact]
-    public async Task Ensure_warns_when_it_restores_a_dropped_column()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        await DefineAsync(node, Flag);
-        await node.WriteAsync("DELETE", X, null);
-
-        var back = await node.SendAsync("POST", "/v1/tables/t/ensure", $$"""{"columns":[{"name":"x",{{Flag}}}]}""");
-
-        Assert.Contains("x was dropped", back.Json.GetProperty("warnings").GetRawText(), StringComparison.Ordinal);
-    }
-
     [Theory]
     [InlineData("\"no\"", Flag)]
     [InlineData("null", Flag)]
