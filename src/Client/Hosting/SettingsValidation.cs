@@ -99,7 +99,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         {
             if (Timeouts.Of(time) <= TimeSpan.Zero)
             {
-                errors.Add($"{setting} must be greater than zero, not {time}.");
+                errors.Add($"{setting} is {time}, but must be greater than zero.");
             }
         }
     }

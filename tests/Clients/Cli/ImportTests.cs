@@ -130,9 +130,9 @@ public sealed class ImportTests : IAsyncLifetime
             { """{"key":"a","value":null}""", "", ExitCodes.Usage, "its value is null" },
             { """{"key":"a","value":"\ud800"}""", "", ExitCodes.Usage, "an unpaired surrogate" },
             { """{"key":"a","value":"1","contentType":5}""", "", ExitCodes.Usage, "its contentType is not a string" },
-            { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is not JSON: a typographic character" },
+            { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is not JSON: found a typographic character" },
             { "5", "", ExitCodes.Usage, "line 1 has a number where a row is expected" },
-            { """["a","b"]""", "", ExitCodes.Usage, "line 1 has a text where a row is expected" },
+            { """["a","b"]""", "", ExitCodes.Usage, "line 1 has a string where a row is expected" },
             {
                 """{"revision":5,"changes":[]}""",
                 "",

@@ -141,7 +141,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
         );
 
         Assert.Contains(
-            $"n2 can't be restarted now: {(state == "leaderless" ? "nobody leads" : why)}",
+            $"n2 can't be restarted now: {(state == "leaderless" ? "the cluster has no leader" : why)}",
             prompt.Error,
             StringComparison.Ordinal
         );
