@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
@@ -91,13 +92,23 @@ internal sealed class LockAcquisition : Write, IDisposable
         // Work is the number of bytes that the write costs. Joining the queue rewrites the lock's row with all waiters.
         request.Cost.MeasureAnew(_acquire.Queue ? Node.Locks.Visits.BytesOfQueue(_acquire.Name) : 0);
 
-        // A holder that asks again is renewing, so its lease must last while this write waits behind others. The hold
-        // is promised to nobody, and so need not wait for the log.
-        using var hold = HeldLease() is { } lease
-            ? await Node.Leases.HoldAsync(lease, new CancellationToken(canceled: true))
-            : null;
-        return await base.DecideAsync(request, key, deadline);
+        // A holder that asks again is renewing, so its lease must last while this write waits behind others. After a
+        // timeout, it must last for the retry.
+        return HeldLease() is { } lease
+            ? await Node.Leases.DelayExpiryAsync(
+                lease,
+                () => base.DecideAsync(request, key, deadline),
+                decision => decision.Proposal is Proposal.Unknown || GrantedLease(decision) == lease
+            )
+            : await base.DecideAsync(request, key, deadline);
     }
+
+    private static long? GrantedLease(Decision decision) =>
+        decision.Proposal is Proposal.Done done
+        && (done.Outcome is Outcome.Replayed replayed ? replayed.First : done.Outcome)
+            is Outcome.Transacted { Results: [OperationResult.LockHeld held] }
+            ? held.Lease
+            : null;
 
     private long? HeldLease()
     {

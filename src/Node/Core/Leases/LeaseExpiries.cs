@@ -48,6 +48,9 @@ internal sealed partial class LeaseExpiries
 
     public int Count => _leases.Count;
 
+    /// <summary>The lease of each undecided renewal. It is not taken as due meanwhile, but gains no time.</summary>
+    public List<long> Undecided { get; } = [];
+
     public int HeapSize => _due.Count;
 
     /// <summary>When to check again; null when nothing can expire. It may be too early, but never too late.</summary>
@@ -240,6 +243,12 @@ internal sealed partial class LeaseExpiries
             if (lease.ExpiresAt > now)
             {
                 _due.Enqueue(id, lease.ExpiresAt);
+                continue;
+            }
+
+            if (Undecided.Contains(id))
+            {
+                _due.Enqueue(id, now + LeaseService.Pause);
                 continue;
             }
 

@@ -13,6 +13,39 @@ namespace RaftCluster.Node.Core.Leases;
 /// </content>
 public sealed partial class LeaseService
 {
+    /// <summary>
+    /// Delays the expiry of a lease until a write is decided, and renews it if the result says so. Neither is promised
+    /// to a client, so neither waits for the log.
+    /// </summary>
+    internal async ValueTask<T> DelayExpiryAsync<T>(long id, Func<ValueTask<T>> decide, Func<T, bool> renews)
+    {
+        Tenure? tenure;
+        lock (_gate)
+        {
+            tenure = _tenure;
+            tenure?.Expiries.Undecided.Add(id);
+        }
+
+        var isRenewed = false;
+        try
+        {
+            var result = await decide();
+            isRenewed = renews(result);
+            return result;
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                tenure?.Expiries.Undecided.Remove(id);
+                if (isRenewed && tenure is not null)
+                {
+                    _ = tenure.Loaded.IsCompleted ? tenure.Expiries.KeepAlive(id, Now) : tenure.RenewedEarly.Add(id);
+                }
+            }
+        }
+    }
+
     /// <summary>Ends the leases as they expire, for as long as this node leads in the tenure's term.</summary>
     private async Task EndDueAsync(Tenure tenure)
     {

@@ -306,6 +306,12 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 tenure.Expiries.Inherit(id, created, saved, isImplicit ? RowGrace : HolderGrace, now);
             }
 
+            // A renewal may have waited for the backlog, and that for longer than its lease lasts.
+            foreach (var id in tenure.RenewedEarly)
+            {
+                _ = tenure.Expiries.KeepAlive(id, now);
+            }
+
             // A proxy stands for a client's lease at another site, which decides when it ends. Pin keeps it from
             // expiring here.
             remoteLeases.ForEach(proxy => tenure.Expiries.Pin(proxy.Id, proxy.Created));

@@ -59,6 +59,9 @@ internal sealed class Tenure(long term)
     /// <summary>Completes when renewals can be served: with <see cref="Loaded"/>, or before it.</summary>
     public Task Renewing => _renewing.Task;
 
+    /// <summary>The leases that were renewed before <see cref="Loaded"/>.</summary>
+    public HashSet<long> RenewedEarly { get; } = [];
+
     public void StartRenewing() => _renewing.TrySetResult();
 
     /// <summary>Loads and renews one lease ahead of the others. The log may have a deadline for it.</summary>
@@ -69,6 +72,7 @@ internal sealed class Tenure(long term)
             Expiries.Add(id, created, ttl, now);
             Expiries.Inherit(id, created, deadline: null, grace: default, now);
             _ = Expiries.KeepAlive(id, now);
+            RenewedEarly.Add(id);
         }
     }
 

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -31,24 +33,38 @@ public sealed class DelayedRenewalTests
         Assert.Equal((200, 400), (renewed.Status, lost.Status));
     }
 
-    [Fact]
-    public async Task Holder_that_asks_again_keeps_its_lock_while_the_write_waits()
+    [Theory]
+    [InlineData("second", true)]
+    [InlineData("first", false)]
+    public async Task Holder_whose_request_waits_keeps_its_lock_unless_rejected(string key, bool keeps)
     {
-        const string Acquire = "/v1/locks/job?owner=me&ttl=1h";
-        await using var node = await TestNode.LeaderAsync();
-        var lease = (await node.SendAsync("PUT", Acquire)).Json.GetProperty("lease").GetInt64();
+        var time = new FakeTimeProvider();
+        await using var node = await TestNode.LeaderAsync(time: time);
+        var granted = await node.SendAsync("PUT", "/v1/locks/job?owner=me&ttl=2s", null, "Idempotency-Key: first");
+        var lease = granted.Json.GetProperty("lease").GetInt64();
         await node.SendAsync("GET", $"/v1/leases/{lease}");
-        List<TimeSpan?> left = [];
         node.Consensus.Proposing = _ =>
         {
-            ((TestClock)node.Time).Advance(TimeSpan.FromSeconds(1));
-            left.Add(node.Leases.Peek(lease));
+            node.Consensus.Proposing = null;
+            time.Advance(TimeSpan.FromSeconds(2));
         };
 
-        await node.SendAsync("PUT", Acquire);
-        await node.SendAsync("PUT", "/v1/locks/job?owner=other&ttl=1h");
+        var again = await node.SendAsync("PUT", "/v1/locks/job?owner=me&ttl=3s", null, $"Idempotency-Key: {key}");
 
-        Assert.Equal([true, false], left.Select(static time => time == TimeSpan.FromHours(1)));
+        Assert.Equal(keeps, again.Status == 200);
+        Assert.Equal(TimeSpan.FromSeconds(keeps ? 2 : 0), node.Leases.Peek(lease) ?? TimeSpan.Zero);
+    }
+
+    [Fact]
+    public void Overdue_lease_ends_only_once_its_renewal_is_decided()
+    {
+        var (expiries, ttl) = (new LeaseExpiries(), TimeSpan.FromHours(1));
+        expiries.Undecided.Add(1);
+        expiries.Add(1, 1, ttl, now: default);
+
+        Assert.Empty(expiries.TakeDue(ttl, maxCount: 1));
+        expiries.Undecided.Remove(1);
+        Assert.Single(expiries.TakeDue(ttl + LeaseService.Pause, maxCount: 1));
     }
 
     [Theory]
@@ -106,11 +122,17 @@ public sealed class DelayedRenewalTests
                 await Eventually.HoldsAsync("the deadline is withdrawn", () => Saved(first).Deadline is null);
                 var ofEtcd = await SendAsync(next, token, "POST", "/v3/lease/keepalive", $$"""{"ID":{{id}}}""");
                 Assert.Contains("\"3600\"", ofEtcd.Text, StringComparison.Ordinal);
+
+                // The full TTL counts from the end of the backlog, however long that took.
+                var (leases, resumed) = (cluster.LeasesOf(next.Id), nodes.Time.GetTimestamp());
+                resume.SetResult();
+                Assert.True(await leases.LeadsAsync(Cancellation));
+                Assert.True(leases.Peek(id) + nodes.Time.GetElapsedTime(resumed) >= TimeSpan.FromHours(1));
             }
         }
         finally
         {
-            resume.SetResult();
+            resume.TrySetResult();
         }
 
         (long? Deadline, long Sequence) Saved(Member at)
