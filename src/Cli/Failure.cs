@@ -193,6 +193,9 @@ internal sealed record Failure(
                 when detail.Contains("at the site", StringComparison.Ordinal) =>
                 "The session has seen writes that have not arrived from another site "
                     + "yet; 'raftctl site list' shows the links.",
+            { Code: "not-caught-up", Detail: { } detail }
+                when detail.Contains("--strict-takeover", StringComparison.Ordinal) =>
+                "Try again when that site's link has caught up.",
             // Without the code rate-limited, the response is from something else, such as a proxy.
             { Status: 429 } => "There are too many requests. Try again later or with a longer --timeout.",
             _ => "A majority of the nodes must be running; 'raftctl status' shows which are.",

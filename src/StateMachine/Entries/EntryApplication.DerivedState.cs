@@ -129,9 +129,8 @@ internal sealed partial class EntryApplication
                 UpdateGuards(Encoding.UTF8.GetString(row.Id.Key), row.Value.Span, revision);
                 break;
             case SystemTables.Tables:
-                Volatile.Write(ref _guardsRevision, revision);
                 _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
-                _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+                UpdateSharedTable(row, revision);
                 Volatile.Write(ref _linksRevision, revision);
                 break;
             case SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers:
@@ -166,6 +165,17 @@ internal sealed partial class EntryApplication
                 }
 
                 break;
+        }
+    }
+
+    private void UpdateSharedTable(OverlayRow row, long revision)
+    {
+        var name = Encoding.UTF8.GetString(row.Id.Key);
+        var wasShared = _shared.Find(name) is not null;
+        _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
+        if (wasShared || _shared.Find(name) is not null)
+        {
+            Volatile.Write(ref _guardsRevision, revision);
         }
     }
 

@@ -40,10 +40,13 @@ public sealed record GuardList
     /// <summary>The origin of a relayed list; null in the origin's own offer.</summary>
     public string? Site { get; init; }
 
+    /// <summary>The origin's site id, which changes when it is restored or replaced.</summary>
+    public string? History { get; init; }
+
     /// <summary>How many sites have relayed it.</summary>
     public int Hops { get; init; }
 
-    /// <summary>The origin's position. The time comes first, because a restore repeats revisions.</summary>
+    /// <summary>The origin's position. The time comes first, because a rollback repeats revisions.</summary>
     public (long Time, long Revision) AsOf { get; init; }
 
     /// <summary>The tables for which the list is complete, and so replaces older lists.</summary>
@@ -51,8 +54,19 @@ public sealed record GuardList
 
     public ImmutableArray<NamedGuard> Guards { get; init; } = [];
 
-    /// <summary>Removes from one origin's lists what newer ones replace or repeat.</summary>
-    public static List<GuardList> Newest(IEnumerable<GuardList> lists)
+    /// <summary>
+    /// Removes from one origin's lists what newer ones replace or repeat. Positions of different histories can't be
+    /// compared, so each history keeps its guards.
+    /// </summary>
+    public static List<GuardList> Newest(IEnumerable<GuardList> lists) =>
+        [
+            .. lists
+                .GroupBy(static list => list.History)
+                .OrderBy(static history => history.Key, StringComparer.Ordinal)
+                .SelectMany(static history => NewestOfHistory(history)),
+        ];
+
+    private static List<GuardList> NewestOfHistory(IEnumerable<GuardList> lists)
     {
         var (newest, complete, listed) = (new List<GuardList>(), new HashSet<string>(), new HashSet<NamedGuard>());
         foreach (var list in lists.OrderByDescending(static one => one.AsOf).ThenBy(static one => one.Hops))
@@ -81,6 +95,7 @@ public sealed record GuardList
         new()
         {
             Site = list.TryGetProperty("site", out var site) ? site.ToString() : null,
+            History = list.TryGetProperty("history", out var history) ? history.ToString() : null,
             Hops = list.GetProperty("hops").GetInt32(),
             AsOf = (list.GetProperty("time").GetInt64(), list.GetProperty("revision").GetInt64()),
             Tables = [.. list.GetProperty("tables").EnumerateArray().Select(static one => one.ToString())],
@@ -91,6 +106,7 @@ public sealed record GuardList
     {
         json.Begin('{', member);
         json.Member("site", Site);
+        json.Member("history", History);
         json.Member("hops", Hops);
         json.Member("time", AsOf.Time);
         json.Member("revision", AsOf.Revision);

@@ -47,6 +47,9 @@ public sealed record Handover
     /// <summary>In an offer: its subscriptions, while they deliver the other site's expiries.</summary>
     public ImmutableArray<string> Subscriptions { get; init; } = [];
 
+    /// <summary>In a stored offer: the position of the page that brought it. The offer is at least as new.</summary>
+    public (long Time, long Revision) Seen { get; init; }
+
     internal static ReadOnlySpan<byte> StatePrefix => "$handover/"u8;
 
     public static ReadOnlySpan<byte> OfferPrefix => "$offer/"u8;
@@ -81,8 +84,17 @@ public sealed record Handover
             Relayed = [.. row.GetProperty("relayed").EnumerateArray().Select(GuardList.Read)],
             IsPartial = row.GetProperty("isPartial").GetBoolean(),
             Subscriptions = [.. row.GetProperty("subscriptions").EnumerateArray().Select(static one => one.ToString())],
+            Seen = row.TryGetProperty("seen", out var seen)
+                ? (seen.GetProperty("time").GetInt64(), seen.GetProperty("revision").GetInt64())
+                : default,
         };
     }
+
+    /// <summary>Whether a stored offer is a received one plus <see cref="Seen"/>, without parsing either.</summary>
+    public static bool IsCopy(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> received) =>
+        received.IsEmpty
+            ? stored.IsEmpty
+            : stored.StartsWith(received[..^1]) && stored[(received.Length - 1)..].StartsWith(",\"seen\":"u8);
 
     public byte[] ToJson()
     {
@@ -108,13 +120,24 @@ public sealed record Handover
         }
 
         json.End(']');
+        if (Seen != default)
+        {
+            json.Begin('{', "seen");
+            json.Member("time", Seen.Time);
+            json.Member("revision", Seen.Revision);
+            json.End('}');
+        }
+
         json.End('}');
         return json.ToArray();
     }
 
     /// <summary>Whether this site's offers depend on a row of <c>$sites</c>.</summary>
     internal static bool DependsOn(ReadOnlySpan<byte> key) =>
-        key.StartsWith(StatePrefix) || key.StartsWith(OfferPrefix) || key.SequenceEqual(SharedRows.FailoversKey);
+        key.StartsWith(StatePrefix)
+        || key.StartsWith(OfferPrefix)
+        || key.SequenceEqual(SharedRows.FailoversKey)
+        || key.SequenceEqual(SharedRows.LocalSiteKey);
 
     /// <summary>All guards in the offer of a site, each list with its origin.</summary>
     public IEnumerable<GuardList> Lists(string sender) => Relayed.Prepend(Own with { Site = sender });

@@ -144,6 +144,11 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         if (role == FailoverRole.Taking && Handover.Fit(Own).Length == Own.Count)
         {
             var complete = lists.SelectMany(static list => list.Tables).ToHashSet();
+            foreach (var history in lists.GroupBy(static list => list.History))
+            {
+                complete.IntersectWith(history.SelectMany(static list => list.Tables));
+            }
+
             var kept = shared.Handovers.GetValueOrDefault(partner, Handover.None).Kept;
             Drop(Own.Intersect(before).Except(after).Except(kept).Where(one => complete.Contains(one.Guard.Table)));
         }

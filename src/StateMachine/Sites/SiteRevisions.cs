@@ -16,7 +16,7 @@ public readonly record struct SiteRevisions(long Opened, long Shared, long Links
     /// <summary>A revision after which nothing in this site's offers (<see cref="Handover"/>) has changed.</summary>
     public long Offers { get; init; }
 
-    /// <summary>A revision after which no table's definition and no guard of a shared table has changed.</summary>
+    /// <summary>A revision after which no definition and no guard of a shared table has changed.</summary>
     public long Guards { get; init; }
 
     /// <summary>

@@ -24,6 +24,9 @@ internal sealed record SiteContents(
     private const int MaxListedLeases = 10_000;
     private const int MaxReadLeases = 256;
 
+    /// <summary>A node lists at most this many rows of a lease.</summary>
+    private const int MaxLeaseRows = 1000;
+
     /// <summary>
     /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
     /// </summary>
@@ -90,7 +93,10 @@ internal sealed record SiteContents(
             HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
             GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
             Leases = [.. leases.Select(static one => one.Result).OfType<LeaseStatus>()],
-            HasMoreLeases = listed.Count == MaxListedLeases || leases.Count == MaxReadLeases,
+            HasMoreLeases =
+                listed.Count == MaxListedLeases
+                || leases.Count == MaxReadLeases
+                || leases.Any(static one => one.Result is { Rows.Count: >= MaxLeaseRows }),
         };
 
         async Task<IReadOnlyList<Row>> ListLeasesAsync() =>

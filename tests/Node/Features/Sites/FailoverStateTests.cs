@@ -349,6 +349,15 @@ public sealed class FailoverStateTests
         Assert.Contains("note     leases/t", report, StringComparison.Ordinal);
         Assert.Contains("note     lease/7000", report, StringComparison.Ordinal);
         Assert.Contains("acquire pay with", await RunAsync(eu, "table home t p=us"), StringComparison.Ordinal);
+
+        Assert.DoesNotContain("too many to check", report, StringComparison.Ordinal);
+        await Parallel.ForAsync(
+            0,
+            1000,
+            async (index, _) => await eu.WriteAsync("PUT", $"/v1/kv/{index}?lease=7000", "1")
+        );
+        await eu.SetAsync("unlisted?lease=7000", "{}");
+        Assert.Contains("too many to check", await RunAsync(us, "site check eu"), StringComparison.Ordinal);
     }
 
     [Theory, Long]

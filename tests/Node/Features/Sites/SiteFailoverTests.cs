@@ -226,6 +226,17 @@ public sealed class SiteFailoverTests
         var early = await us.SendAsync("PUT", $"{Table}?force=true&wait=1s", Taken);
 
         Assert.Equal((503, "not-caught-up", "eu"), (early.Status, early.Code, await us.HomeAsync()));
+        if (isThirdLost)
+        {
+            // On a slow machine, the command can time out before the node's refusal.
+            await UntilAsync(async () =>
+            {
+                var prompt = new Prompt { Endpoints = us.Self.Url.ToString(), Clock = TimeProvider.System };
+                await prompt.RunAsync(["table", "home", "t", "us", "--force", "--timeout", "2s"]);
+                return prompt.Error.Contains("when that site's link has caught up", StringComparison.Ordinal);
+            });
+        }
+
         await (isThirdLost ? RunAsync(us, "site failover ap --force --yes") : LinkAsync(us, ap));
         await RunAsync(us, takes);
         Assert.Equal((isThirdLost ? 201 : 412, 201), (await ClaimAsync(us, "a"), await ClaimAsync(us, "ab")));

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Core.Identity;
@@ -23,7 +24,11 @@ internal sealed class HandoverOffers(LocalSite local)
         (long Revision, (long Time, long Revision) AsOf, string? Text)
     > _built = new(StringComparer.Ordinal);
 
-    /// <summary>Stores the offer in a head, if it differs from the stored one.</summary>
+    /// <summary>Stores the offer in a head, if it is newer than the stored one.</summary>
+    /// <remarks>
+    /// Each stored offer changes what this site relays, and the stores must end whichever nodes respond.
+    /// So a stored offer never goes back: neither to an earlier page, nor to an earlier position of the same guards.
+    /// </remarks>
     public static async Task StoreAsync(LocalSite local, SiteRow site, PageHead head, CancellationToken stop)
     {
         // A node of that site that lags has an earlier offer.
@@ -37,7 +42,7 @@ internal sealed class HandoverOffers(LocalSite local)
         using (var rows = local.Store.Read())
         {
             var stored = rows.Get(SystemTables.Sites, key, rows.Position.Revision)?.Value ?? default;
-            if (stored.Span.SequenceEqual(offer))
+            if (Handover.IsCopy(stored.Span, offer))
             {
                 return;
             }
@@ -47,12 +52,26 @@ internal sealed class HandoverOffers(LocalSite local)
                 throw new LinkException(LinkReason.Malformed, "the remote site reports invalid lock guards");
             }
 
-            // During a failover the old offer stays, so that the standby's first one shows which guards it has dropped.
-            var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site.Name), rows.Position.Revision));
-            if (offer.Length == 0 ? state.Since > 0 : !IsNews(rows, Handover.Read(offer), stored.Span))
+            // A lower revision at a later time comes from a rollback, not from a node that lags.
+            var known = Handover.Read(stored.Span);
+            if (
+                known.Own.History == HistoryOf(head.Site)
+                && head.Revision < known.Seen.Revision
+                && head.Time <= known.Seen.Time
+            )
             {
                 return;
             }
+
+            // During a failover the old offer stays, so that the standby's first one shows which guards it has dropped.
+            var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site.Name), rows.Position.Revision));
+            var next = KeepLaterPosition(Handover.Read(offer), known.Own) with { Seen = known.Seen };
+            if (offer.Length == 0 ? state.Since > 0 : !IsNews(rows, next, stored.Span))
+            {
+                return;
+            }
+
+            offer = offer.Length == 0 ? offer : (next with { Seen = (head.Time, head.Revision) }).ToJson();
         }
 
         await local.StoreOfferAsync(
@@ -89,11 +108,22 @@ internal sealed class HandoverOffers(LocalSite local)
                 || rows.Range(SystemTables.Sites, offers, rows.Position.Revision).Any();
         }
 
-        // The nodes of a site give different positions for the same guards.
-        var known = Handover.Read(stored).Own.AsOf;
-        return offer.Own.AsOf.CompareTo(known) > 0
-            || !stored.SequenceEqual((offer with { Own = offer.Own with { AsOf = known } }).ToJson());
+        return !stored.SequenceEqual(offer.ToJson());
     }
+
+    /// <summary>The nodes of a site give different positions for the same guards, and each of them is true.</summary>
+    private static Handover KeepLaterPosition(Handover offer, GuardList known) =>
+        offer.Own.History == known.History
+        && offer.Own.AsOf.CompareTo(known.AsOf) < 0
+        && offer.Own.Tables.SequenceEqual(known.Tables)
+        && offer.Guards.SequenceEqual(known.Guards)
+            ? offer with
+            {
+                Own = known,
+            }
+            : offer;
+
+    private static string? HistoryOf(OwnSite? site) => site?.Id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>The state machine parses an offer, and uses its locks' names as keys.</summary>
     private static bool IsValid(byte[] offer)
@@ -142,6 +172,7 @@ internal sealed class HandoverOffers(LocalSite local)
         {
             Own = new GuardList
             {
+                History = HistoryOf(OwnSite.Read(rows)),
                 AsOf = asOf,
                 Tables = isPartial ? [] : [.. tables.Keys.Take(Handover.MaxListed)],
                 Guards = listed,
