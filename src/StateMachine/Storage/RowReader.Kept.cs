@@ -8,10 +8,6 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowReader
 {
-    // Each cursor is on the first key at or after the one that was last sought.
-    private (Cursor? Cursor, byte[] Sought, bool IsValid) _ownScan;
-    private (Cursor? Cursor, byte[] Sought, bool IsValid) _receiptScan;
-
     /// <summary>
     /// The outcomes stored since a time, in microseconds since 1970, oldest first. They are read lazily, but a disposed
     /// reader throws at once.
@@ -27,7 +23,7 @@ internal sealed partial class RowReader
     public StoredOutcomeRecord? FindSharedOutcome(long time, long revision)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        return FindIn(OutcomeIndex.Own, ref _ownScan) ?? FindIn(OutcomeIndex.Receipts, ref _receiptScan);
+        return FindIn(OutcomeIndex.Own, ref Scans.Outcomes) ?? FindIn(OutcomeIndex.Receipts, ref Scans.Receipts);
 
         StoredOutcomeRecord? FindIn(OutcomeIndex index, ref (Cursor? Cursor, byte[] Sought, bool IsValid) scan)
         {

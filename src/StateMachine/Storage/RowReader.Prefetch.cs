@@ -12,8 +12,6 @@ internal sealed partial class RowReader : IPrefetchingReader
     private const int MaxPrefetchedLength = 1 << 10;
     private const int MinPrefetchedRows = 4;
 
-    private Prefetched? _prefetched;
-
     public void Prefetch(string table, ReadOnlySpan<ReadOnlyMemory<byte>> keys, long revision)
     {
         Check(revision);
@@ -48,7 +46,7 @@ internal sealed partial class RowReader : IPrefetchingReader
             FetchMissing(rows, rowKeys.WrittenSpan, missing[..count], revision);
         }
 
-        _prefetched = new Prefetched(table, revision, rows);
+        Scans.Batch = new Prefetched(table, revision, rows);
     }
 
     private void FetchMissing(Row?[] rows, ReadOnlySpan<byte> rowKeys, ReadOnlySpan<Range> missing, long revision)
@@ -80,7 +78,7 @@ internal sealed partial class RowReader : IPrefetchingReader
     }
 
     private Row? TakePrefetched(string table, ReadOnlySpan<byte> key, long revision) =>
-        _prefetched is { } batch
+        _scans?.Batch is { } batch
         && (batch.Table, batch.Revision) == (table, revision)
         && batch.Next < batch.Rows.Length
         && batch.Rows[batch.Next++] is { } row

@@ -8,17 +8,16 @@ internal sealed partial class RowReader
     // A stale entry costs a lookup of its row.
     private const int StepsPerStaleEntry = 16;
 
-    private (long Revision, ClearedRanges Ranges) _logged = (0, ClearedRanges.None);
-
     public bool WasCleared(string table, ReadOnlySpan<byte> key, long since, long clearedAt)
     {
-        if (_logged.Revision != clearedAt)
+        if (Scans.Logged.Revision != clearedAt)
         {
-            _logged = (clearedAt, ReadClearedBy(clearedAt));
+            Scans.Logged = (clearedAt, ReadClearedBy(clearedAt));
         }
 
         var rowKey = RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]);
-        return _logged.Ranges.RevisionOf(rowKey, since) > 0 || view.Cleared.RevisionOf(rowKey, since, clearedAt) > 0;
+        return Scans.Logged.Ranges.RevisionOf(rowKey, since) > 0
+            || view.Cleared.RevisionOf(rowKey, since, clearedAt) > 0;
     }
 
     public void MarkStale(string table, KeyRange entries, long count, long revision, bool isPast)

@@ -18,7 +18,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     // Finds the old versions of single rows. It is created at the first need.
     private HistoryLookup? _history;
+    private ScanState? _scans;
     private bool _disposed;
+
+    private ScanState Scans => _scans ??= new();
 
     public AppliedPosition Position => view.Position;
 
@@ -267,5 +270,17 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         ObjectDisposedException.ThrowIf(_disposed, this);
         Expect.That(revision <= view.Position.Revision, "the revision to read must not be newer than the read view");
         Expect.That(revision >= view.Floor, "the revision to read must not have been compacted");
+    }
+
+    /// <summary>Each request allocates a reader, and few need this.</summary>
+    private sealed class ScanState
+    {
+        // Each cursor is on the first key at or after the one that was last sought.
+        public (Cursor? Cursor, byte[] Sought, bool IsValid) Outcomes;
+        public (Cursor? Cursor, byte[] Sought, bool IsValid) Receipts;
+
+        public (long Revision, ClearedRanges Ranges) Logged { get; set; } = (0, ClearedRanges.None);
+
+        public Prefetched? Batch { get; set; }
     }
 }
