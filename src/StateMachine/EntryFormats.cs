@@ -171,6 +171,9 @@ public static class EntryFormats
     /// <summary>The oldest format that marks forwarded transactions (<see cref="AttemptTag"/>).</summary>
     public const byte OfAttemptTags = 9;
 
+    /// <summary>The oldest format whose readers can resume a subscription with over 10,000 parked lanes.</summary>
+    public const byte OfManyParkedLanes = 9;
+
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 

@@ -24,6 +24,7 @@ public readonly struct Writable
     public bool IdOffset => _version >= EntryFormats.OfIdOffset;
     public bool LargeParts => _version >= EntryFormats.OfLargeParts;
     public bool Leaderless => _version >= EntryFormats.OfLeaderless;
+    public bool ManyParkedLanes => _version >= EntryFormats.OfManyParkedLanes;
     public bool LeaseCheckpoints => _version >= EntryFormats.OfLeaseCheckpoints;
     public bool LeaseCreators => _version >= EntryFormats.OfLeaseCreators;
     public bool MovedExpiry => _version >= EntryFormats.OfMovedExpiry;

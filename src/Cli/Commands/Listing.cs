@@ -96,18 +96,27 @@ internal static class Listing
     )
     {
         var lines = new StringBuilder();
-        await foreach (var row in rows)
+        try
         {
-            _ = lines.Append(lineOf(row)).Append('\n');
-            if (lines.Length >= BufferChars)
+            await foreach (var row in rows)
             {
-                await context.Terminal.Out.WriteAsync(lines);
-                _ = lines.Clear();
-                if (context.Terminal.IsReaderGone())
+                _ = lines.Append(lineOf(row)).Append('\n');
+                if (lines.Length >= BufferChars)
                 {
-                    return ExitCodes.Ok;
+                    await context.Terminal.Out.WriteAsync(lines);
+                    _ = lines.Clear();
+                    if (context.Terminal.IsReaderGone())
+                    {
+                        return ExitCodes.Ok;
+                    }
                 }
             }
+        }
+        catch (RaftClusterException)
+        {
+            // The rows before a corrupt one may be all that can be saved.
+            await context.Terminal.Out.WriteAsync(lines);
+            throw;
         }
 
         await context.Terminal.Out.WriteAsync(lines);

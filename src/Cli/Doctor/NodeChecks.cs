@@ -147,7 +147,9 @@ internal static class NodeChecks
                 "damage",
                 node.Name,
                 $"has a corrupt file: {damage}",
-                "Start all other nodes, and keep your backups. See docs/runbooks/RaftClusterDamaged.md."
+                node.View.Status?.Members is [_]
+                    ? "Export the rows before you stop this node, and keep your backups. See docs/operate/damage.md."
+                    : "Start all other nodes, and keep your backups. See docs/runbooks/RaftClusterDamaged.md."
             );
         }
     }

@@ -69,9 +69,9 @@ internal sealed partial class Scrubber(
         {
             options.Measures.CorruptOnlyRows = options.Measures.CorruptOnlyReplica = why;
             Log.FoundByRead(logger, failed.Message);
+            Suspect(failed);
         }
 
-        Suspect(failed);
         return true;
     }
 

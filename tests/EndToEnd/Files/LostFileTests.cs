@@ -99,6 +99,8 @@ public sealed class LostFileTests : ClusterTests
 
         Assert.Equal(500, (await Only.Client.GetAsync("c")).Status);
         Assert.Equal(200, (await Only.Client.GetAsync("a")).Status);
+        Assert.Equal(200, (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv?limit=9", null)).Status);
+        Assert.Equal("internal", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv?start=c", null)).Code);
         await Only.SaysAsync("(scrub) found");
         Assert.Equal("too-few-copies", (await Only.Client.PutAsync("f", "1")).Code);
     }

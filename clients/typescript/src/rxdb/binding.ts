@@ -9,6 +9,8 @@ interface Run {
   user: string | undefined
   /** Whether the recorded user stays if this run knows none. */
   keepsUser?: boolean
+  /** Whether the recorded user also owns the collection for other rows. */
+  singleUser?: boolean
   /** Is called, and may throw, if these rows were last replicated for another user. */
   onOtherUser?: () => void
 }
@@ -46,6 +48,12 @@ export function bindRunning(collection: RxCollection<Row>, rows: string, signal:
   running.set(collection, [...others, { rows, signal }])
 }
 
+/** Whether no replication is running, and the one with this signal was the last to start. */
+export function wasLast(collection: RxCollection<Row>, signal: AbortSignal): boolean {
+  const started = running.get(collection) ?? []
+  return started.at(-1)?.signal === signal && started.every(other => other.signal.aborted)
+}
+
 /**
  * Throws if another tab replicates the collection with other rows. Otherwise this tab counts as one that does, until
  * the signal aborts. A page without TLS has no Web Locks, and relies on `checkStored`.
@@ -66,8 +74,10 @@ export async function bindTab(collection: RxCollection<Row>, rows: string, signa
 
 /** Throws if the collection's documents came from other rows in an earlier run. Otherwise it records this run. */
 export async function bindStored(collection: RxCollection<Row>, run: Run, copies: boolean): Promise<void> {
-  const { rows, user } = run
   const stored = await read(collection)
+  const owner = run.singleUser ? stored.binding.user : undefined
+  const { rows, user = owner } = run
+  if (user !== (owner ?? user)) run.onOtherUser?.()
   let bound = stored.binding.rows
   if (!bound.includes(rows)) {
     const isEmpty = !await collection.findOne().exec()
@@ -93,10 +103,10 @@ export async function otherRows(collection: RxCollection<Row>, rows: string): Pr
   return [...new Set([...started, ...(await read(collection)).binding.rows])].filter(other => other !== rows)
 }
 
-/** Who has last replicated the collection, if it belongs to these rows. */
-export async function storedUser(collection: RxCollection<Row>, rows: string): Promise<string | undefined> {
+/** Who has last replicated the collection. With `rows`, only if it belongs to those. */
+export async function storedUser(collection: RxCollection<Row>, rows?: string): Promise<string | undefined> {
   const { binding } = await read(collection)
-  return binding.rows.includes(rows) ? binding.user : undefined
+  return rows === undefined || binding.rows.includes(rows) ? binding.user : undefined
 }
 
 /** The record is the database's, so it would outlive the collection. */

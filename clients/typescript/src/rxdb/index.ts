@@ -6,7 +6,7 @@ import { Owner } from '../calls/owner.js'
 import { sleep, within } from '../calls/time.js'
 import type { RaftCluster } from '../client.js'
 import { hasCode } from '../errors.js'
-import { bindRunning, bindStored, bindTab, checkStored, otherRows, storedUser } from './binding.js'
+import { bindRunning, bindStored, bindTab, checkStored, otherRows, storedUser, wasLast } from './binding.js'
 import { type Device, rowOf } from './device.js'
 import { Puller } from './puller.js'
 import { Pusher } from './pusher.js'
@@ -113,24 +113,27 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   // A tab that does not lead never loads, but the leading tab would send its documents to other rows.
   claimRows().catch((failure: unknown) => replication.subjects.error.next(
     newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' })))
+
+  // This check comes first, so that another user binds no rows. It outlasts a cancel, as at a sign-out, because the
+  // next replication would send what is written meanwhile.
+  if (singleUser) beforeWrite(claimUser, () => !end.signal.aborted || wasLast(collection, end.signal))
   if (collection.database.multiInstance) {
     // Nor may it write while the stored documents belong to other rows, whose replication would send them later.
     const claimStored = untilDone(async () => {
       await claimRows()
-      await bindStored(collection, { rows, user: undefined, keepsUser: true }, copyDocuments)
+      await bindStored(collection, { rows, user: undefined, keepsUser: true, singleUser }, copyDocuments)
     })
     beforeWrite(() => claimStored().then(checkRows))
   }
 
   // Whichever tab replicates a local write sends it as its own user.
   let hasWarned = false
-  if (singleUser) beforeWrite(claimUser)
-  else if (collection.database.multiInstance) beforeWrite(compareUser)
+  if (!singleUser && collection.database.multiInstance) beforeWrite(compareUser)
 
   /** The documents of a bulk write share one run of the check. */
-  function beforeWrite(check: () => Promise<void>) {
+  function beforeWrite(check: () => Promise<void>, applies = () => !end.signal.aborted) {
     let run: Promise<void> | undefined
-    const hook = () => end.signal.aborted ? undefined : run ??= check().finally(() => run = undefined)
+    const hook = () => applies() ? run ??= check().finally(() => run = undefined) : undefined
     collection.preInsert(hook, false)
     collection.preSave(hook, false)
     collection.preRemove(hook, false)
@@ -144,8 +147,11 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
     const writer = new Owner(tokens)
     await within(writer.token().catch(() => undefined), USER_TIMEOUT)
     const user = writer.user ?? starter.user
-    if (user !== (starter.user ?? user)) onOtherUser()
-    if (user !== undefined) await bindStored(collection, { rows, user, onOtherUser }, copyDocuments)
+    if (user === undefined) return
+    const hasEnded = end.signal.aborted
+    const owner = hasEnded ? await storedUser(collection) : undefined
+    if (user !== (owner ?? starter.user ?? user)) onOtherUser()
+    if (!hasEnded) await bindStored(collection, { rows, user, singleUser, onOtherUser }, copyDocuments)
   }
 
   async function compareUser() {
@@ -180,13 +186,13 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   async function bind() {
     await claimRows()
     const owner = await hasStarter ? starter : await findAbsentOwner()
-    await bindStored(collection, { rows, user: owner.user, keepsUser: singleUser, onOtherUser }, copyDocuments)
+    await bindStored(collection, { rows, user: owner.user, singleUser, onOtherUser }, copyDocuments)
     remote.owner = owner
   }
 
   /** Nobody was signed in at the start. So it is the user of the last run, or else the first who may read the rows. */
   async function findAbsentOwner() {
-    const owner = new Owner(tokens, await storedUser(collection, rows))
+    const owner = new Owner(tokens, await storedUser(collection, singleUser ? undefined : rows))
     if (owner.user === undefined) await remote.checkAccess(owner)
     return owner
   }

@@ -72,6 +72,24 @@ async function until(isMet) {
   assert.equal(warnings.length, 1)
 }
 
+// The collection stays Ada's after a cancel, and under another prefix, even if it is empty.
+for (const copyDocuments of [false, true]) {
+  const todos = await openTab(`owned-${copyDocuments}`)
+  let user = 'ada'
+  const options = { client: clientOf(() => user), singleUser: true, copyDocuments }
+  const ada = replicate(todos, 'ada/', options)
+  await ada.awaitInSync()
+  await ada.cancel()
+  user = 'bob'
+  await assert.rejects(todos.insert({ id: 'b' }), /another user/)
+  const bob = replicate(todos, 'bob/', options)
+  assert.match(await errorOf(bob), /another user/)
+  await assert.rejects(todos.insert({ id: 'b' }), /another user/)
+  await bob.cancel()
+  user = 'ada'
+  await todos.insert({ id: 'a' })
+}
+
 // A tab stops when another has bound the empty collection to its own prefix.
 {
   const [first, second] = [await openTab('tabs'), await openTab('tabs')]

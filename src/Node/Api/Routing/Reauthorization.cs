@@ -28,19 +28,16 @@ internal static class Reauthorization
     /// <summary>Enforces <c>--strict-revocation</c> for a request that no leader checks.</summary>
     /// <returns>The error; null if the request may go on.</returns>
     public static Problem? RejectIfStale(RequestContext request) =>
-        !request.Node.Options.StrictRevocation
-        || request.AuthorizedAt == AccessMark.Final
-        || request.Node.Freshness.Staleness <= _maxStaleness
+        request.AuthorizedAt != AccessMark.Final && WhyTokensAreRejected(request.Node) is { } why
+            ? new Problem(ProblemCode.NotCaughtUp, $"{why}; try another node", "Authorization") { Retryable = true }
+            : null;
+
+    /// <summary>Why the node accepts no revocable token for leaderless tables now; null if it does.</summary>
+    public static string? WhyTokensAreRejected(NodeServices node) =>
+        !node.Options.StrictRevocation || node.Authenticator is null || node.Freshness.Staleness <= _maxStaleness
             ? null
-            : new Problem(
-                ProblemCode.NotCaughtUp,
-                "this node has not caught up with a leader recently, so it can't tell whether the token was revoked "
-                    + "(--strict-revocation); try another node",
-                "Authorization"
-            )
-            {
-                Retryable = true,
-            };
+            : "this node has not caught up with a leader recently, so it can't tell whether a token was revoked "
+                + "(--strict-revocation)";
 
     /// <summary>Checks the caller again, unless the current leader has checked it against current rows.</summary>
     /// <returns>The error; null if the request may go on.</returns>

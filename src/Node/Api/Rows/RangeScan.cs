@@ -1,6 +1,7 @@
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Api;
 
@@ -212,36 +213,44 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var rowsLeft = slice.Left;
         var lastKey = slice.LastKey;
         _bytesRead = 0;
-        foreach (var row in Read(view, slice.Range, revision, _query.Descending))
+        try
         {
-            if (pace.ShouldYield)
+            foreach (var row in Read(view, slice.Range, revision, _query.Descending))
             {
-                await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
-            }
-
-            if (Matches(row))
-            {
-                if (rowsLeft == 0)
+                if (pace.ShouldYield)
                 {
-                    // The page is full, and this row shows that another page follows.
-                    return slice with { LastKey = lastKey.ToArray(), HasMore = true, IsEnd = true };
+                    await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
                 }
 
-                if (!rows.Write(row))
+                if (Matches(row))
                 {
-                    // The row does not fit into the slice's memory budget, so the next slice starts with it.
-                    return Unfinished(StartingAt(slice.Range, PositionOf(row)), rowsLeft, lastKey);
+                    if (rowsLeft == 0)
+                    {
+                        // The page is full, and this row shows that another page follows.
+                        return slice with { LastKey = lastKey.ToArray(), HasMore = true, IsEnd = true };
+                    }
+
+                    if (!rows.Write(row))
+                    {
+                        // The row does not fit into the slice's memory budget, so the next slice starts with it.
+                        return Unfinished(StartingAt(slice.Range, PositionOf(row)), rowsLeft, lastKey);
+                    }
+
+                    lastKey = PositionOf(row);
+                    rowsLeft--;
                 }
 
-                lastKey = PositionOf(row);
-                rowsLeft--;
+                // This view has been used enough, so the next slice starts after this row.
+                if (rows.Written >= maxWritten || _bytesRead >= SliceBytesRead)
+                {
+                    return Unfinished(_query.Continue(PositionOf(row).ToArray()), rowsLeft, lastKey);
+                }
             }
-
-            // This view has been used enough, so the next slice starts after this row.
-            if (rows.Written >= maxWritten || _bytesRead >= SliceBytesRead)
-            {
-                return Unfinished(_query.Continue(PositionOf(row).ToArray()), rowsLeft, lastKey);
-            }
+        }
+        catch (StorageException corrupt) when (CanEndEarly(rows, lastKey) && request.Node.Consensus.TryContain(corrupt))
+        {
+            // The client gets the intact rows, and the error when it asks for the next page.
+            return slice with { LastKey = lastKey.ToArray(), HasMore = true, IsEnd = true };
         }
 
         return slice with
@@ -249,6 +258,10 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             IsEnd = true,
         };
     }
+
+    /// <summary>A page may end before its limit if its body can get a page token, which needs a last key.</summary>
+    public bool CanEndEarly(RangeWriter rows, ReadOnlyMemory<byte> lastKey) =>
+        !rows.IsLines && _query.Limit is not null && !lastKey.IsEmpty;
 
     /// <summary>Takes the view for the next slice; null when the revision was compacted meanwhile.</summary>
     public static IRowReader? NextView(RequestContext request, long revision)

@@ -47,6 +47,8 @@ internal sealed class RangeWriter(
     /// </summary>
     public IEnumerable<long>? Leases => _pending?.Select(static row => row.Lease).Where(static lease => lease > 0);
 
+    public bool IsLines => asLines;
+
     public void Begin(long revision)
     {
         if (!asLines)
@@ -133,7 +135,12 @@ internal sealed class RangeWriter(
         _sliceStart = Written;
     }
 
-    public void Dispose() => _json.Dispose();
+    /// <summary>Discards what was not flushed, so that an error can replace a list that has no row yet.</summary>
+    public void Dispose()
+    {
+        _json.Reset();
+        _json.Dispose();
+    }
 
     private void WriteNow(Row row, long? ttlMs, int conflicts = 0)
     {

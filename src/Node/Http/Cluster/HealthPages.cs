@@ -50,6 +50,11 @@ internal static class HealthPages
                 var checks = leaderless
                     ? health.LeaderlessChecks(probesDisk)
                     : health.Checks(probesDisk, maxStaleness, isStrict);
+                if (leaderless && call.Api.Options.StrictRevocation)
+                {
+                    checks = [.. checks, new("revocation", Reauthorization.WhyTokensAreRejected(call.Api))];
+                }
+
                 if (withSpeed)
                 {
                     const string Why =

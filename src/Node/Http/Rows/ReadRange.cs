@@ -174,8 +174,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
                 break;
             }
 
-            // A page may end before its limit if its body can still get a page token, which needs a last key.
-            var canEndEarly = !isJsonLines && rangeQuery.Limit is not null && !slice.LastKey.IsEmpty;
+            var canEndEarly = scan.CanEndEarly(rows, slice.LastKey);
             if (!await SlicedResponse.SendAsync(call, budget, canEndEarly))
             {
                 return;

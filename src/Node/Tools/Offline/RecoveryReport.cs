@@ -27,7 +27,7 @@ internal static class RecoveryReport
             }
 
             // A folder without any log entry or term has no log to report.
-            if (folder.Last.Index > 0 || folder.Term > 0)
+            if (!folder.IsLogMissing && (folder.Last.Index > 0 || folder.Term > 0))
             {
                 output.WriteLine(
                     $"log        ends at entry {folder.Last.Index} of term {folder.Last.Term}; "
@@ -75,7 +75,8 @@ internal static class RecoveryReport
 
         if (recovery.Trial is { ReplacesRows: true } trial)
         {
-            var sources = string.Join(", ", trial.BeganWith.Prepend("the logs"));
+            string[] logs = recovery.Folders.All(static folder => folder.IsLogMissing) ? [] : ["the logs"];
+            var sources = string.Join(", ", logs.Concat(trial.BeganWith));
             output.WriteLine($"new rows   up to revision {trial.Revision}, from {sources}");
             foreach (var entry in trial.Skipped)
             {

@@ -23,6 +23,9 @@ internal sealed record SurvivingStore(string Folder, AppliedPosition Position, b
 /// </summary>
 internal sealed record SurvivingFolder(string Path)
 {
+    /// <summary>Whether only its rows are left, so that <see cref="Last"/> is their position.</summary>
+    public bool IsLogMissing { get; private init; }
+
     public const string IdentityName = "identity.json";
 
     /// <summary>The node's identity; null if it can't be read.</summary>
@@ -223,7 +226,7 @@ internal sealed record SurvivingFolder(string Path)
 
     private SurvivingFolder ReadRowsAlone(IReadOnlySet<long> skips)
     {
-        var found = WithDamage("its log is missing").ReadRows(hasLog: false);
+        var found = WithDamage("its log is missing").ReadRows(hasLog: false) with { IsLogMissing = true };
         return found.Last.Index > 0 ? found.WithLostEnd(skips) : found.WithProblem("it has neither a log nor rows");
     }
 

@@ -82,6 +82,7 @@ public sealed class StaleTokenTests : LimitedPair
         string[] requests =
         [
             Put,
+            "GET /readyz?leaderless=true&exclude=store&exclude=copies",
             "PATCH /v1/tables/t/rows/a {'n':2}",
             "GET /v1/tables/t/rows",
             "DELETE /v1/tables/t/rows/a",

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
@@ -93,7 +94,7 @@ public sealed class WindowBudgetTests
             Assert.InRange(steps, 0, 100_000);
             ledger.RecordWorker();
             Read(ledger.Window, lanes, random.Next(1, 60));
-            ledger.Window.ParkBlockedLanes();
+            ledger.Window.ParkBlockedLanes(Writable.At(9));
             parkings += ledger.Window.Parked.Count;
 
             // Lane 0 has half of all events, and fails until every other lane is through.
@@ -141,10 +142,40 @@ public sealed class WindowBudgetTests
 
         Assert.InRange(failed, EventWindow.MaxEvents + 1, EventWindow.MaxWaitingKeys);
         Assert.InRange(pool.Used, 0, pool.Maximum / 2);
+        ledger.Window.ParkBlockedLanes(Writable.At(9));
         Assert.NotNull(ledger.BlockReason);
         ledger.Resume();
         Assert.Null(ledger.BlockReason);
         Assert.Equal(0, ledger.Window.Lanes.WaitingKeyBytes);
+    }
+
+    [Theory]
+    [InlineData(8, 10_000, true)]
+    [InlineData(9, 20_000, false)]
+    public void Failures_block_only_when_the_version_parks_no_more_lanes(byte version, int parked, bool isBlocked)
+    {
+        const int Keys = 20_000;
+        var budget = new WindowBudget(new MemoryBudget("windows", 1 << 30));
+        var ledger = new Ledger(new SubscriptionDefinition(), _start, new FakeTimeProvider(), budget);
+        ledger.RecordWorker();
+        for (var key = 1; key <= Keys; key++)
+        {
+            var position = new EventPosition(key, 0);
+            ledger.Window.Add(position, FactsOf((ulong)key, keyLength: 1));
+            Assert.Null(ledger.Settle(ledger.Claim(1).Claim, [new WorkerVerdict(position, IsDone: false)], out _));
+        }
+
+        for (var key = 1; key <= Keys; key++)
+        {
+            ledger.Window.Add(new EventPosition(Keys + key, 0), FactsOf((ulong)key, keyLength: 1));
+            if (ledger.Window.IsFull)
+            {
+                Assert.Null(ledger.BlockReason);
+                ledger.Window.ParkBlockedLanes(Writable.At(version));
+            }
+        }
+
+        Assert.Equal((parked, isBlocked), (ledger.Window.Parked.Count, ledger.BlockReason is not null));
     }
 
     [Fact]

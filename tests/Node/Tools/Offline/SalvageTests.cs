@@ -215,6 +215,7 @@ public sealed class SalvageTests : IDisposable
         var (code, said) = await RunAsync(["--skip-entry", "171"]);
 
         Assert.True(code == ExitCode.Ok, said);
+        Assert.DoesNotMatch("was in term 0|from the logs", said);
         await using var storage = await NodeStorage.OpenAsync(Folders[2], LostCluster.Members);
         Assert.Null(storage.RebuildReason);
         Assert.Equal(1, storage.Votes.Term);

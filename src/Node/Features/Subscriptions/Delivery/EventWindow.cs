@@ -1,3 +1,4 @@
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -72,6 +73,9 @@ internal sealed partial class EventWindow
 
     private long _eventBytes;
 
+    // Whether the last call of ParkBlockedLanes left the window at its limit.
+    private bool _isFullAfterParking;
+
     /// <summary>The queues of the events, which decide what can be handed out.</summary>
     public Lanes Lanes { get; }
 
@@ -116,7 +120,8 @@ internal sealed partial class EventWindow
     public long Next => Math.Min((Oldest?.Position ?? _readUpTo).Revision, Parked.OldestRevision);
 
     /// <summary>Whether failed events fill the window, so that the events of other keys are not read.</summary>
-    public bool IsBlockedByFailures => IsLoaded && Lanes.Ready == 0 && 2 * Lanes.Waiting > _changes.Count && IsAtLimit;
+    public bool IsBlockedByFailures =>
+        _isFullAfterParking && Lanes.Ready == 0 && 2 * Lanes.Waiting > _changes.Count && IsAtLimit;
 
     // Events that wait for a retry have a limit of their own, so that they leave the window to the other keys. Parked
     // lanes count only against the pool: their memory is freed by reading, so they must not prevent it.
@@ -176,19 +181,26 @@ internal sealed partial class EventWindow
     /// Frees memory when the window is at its limit, by parking the lanes that are blocked by a failed event, or are
     /// very long.
     /// </summary>
-    public void ParkBlockedLanes()
+    public void ParkBlockedLanes(Writable writable, bool hasTotalOrder = false)
     {
-        if (!IsLoaded || !IsAtLimit)
+        // With a total order, no other key would gain. Old state versions can't record what is parked.
+        if (IsLoaded && IsAtLimit && !hasTotalOrder && writable.SubscriptionInfo)
         {
-            return;
+            // Older releases count parked lanes against MaxBytes, so too many would stop their reader forever.
+            ParkBacklogs(maxLanes: writable.ManyParkedLanes ? MaxWaitingKeys : MaxEvents);
         }
 
+        _isFullAfterParking = IsLoaded && IsAtLimit;
+    }
+
+    private void ParkBacklogs(int maxLanes)
+    {
         // A lane whose first event has failed keeps only that event. A lane with more than 2,000 events keeps 1,000.
         // The first event that Trim removes is where the lane is read again later.
         foreach (var (lane, hasFailed) in Lanes.Backlogs(longerThan: 2 * LaneEvents))
         {
             // The number of parked lanes is limited too.
-            if (Parked.Count >= MaxWaitingKeys && !Parked.Contains(lane))
+            if (Parked.Count >= maxLanes && !Parked.Contains(lane))
             {
                 continue;
             }

@@ -74,12 +74,11 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
             ledger.DeadLetterOldEvents(oldBefore.ToUnixTimeMilliseconds() * TimeSpan.MicrosecondsPerMillisecond);
         }
 
-        // Parking drops a blocked key's backlog from memory, to be read again later. With a total order, no other key
-        // would gain from that. And while a member runs an older release, the progress can't record what is parked.
-        if (!subscription.Definition.HasTotalOrder && Writable.At(services.Consensus.StateVersion).SubscriptionInfo)
-        {
-            ledger.Window.ParkBlockedLanes();
-        }
+        // Parking drops a blocked key's backlog from memory, to be read again later.
+        ledger.Window.ParkBlockedLanes(
+            Writable.At(services.Consensus.StateVersion),
+            subscription.Definition.HasTotalOrder
+        );
     }
 
     /// <summary>
