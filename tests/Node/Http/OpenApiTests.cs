@@ -290,7 +290,7 @@ public sealed class OpenApiTests
         "ListedMember",
         "lag",
         false,
-        """{"type":"integer","format":"int64","description":"How many entries it lacks."}"""
+        """{"type":"integer","format":"int64","description":"How many entries it is behind the leader."}"""
     )]
     [InlineData(
         "Members",

@@ -20,7 +20,7 @@ public sealed class OperatorTests
         Assert.Equal("n2", leader.Status.Self.Id);
         await DoneAsync(leader, "a");
         Assert.Contains(
-            "n2 leads",
+            "n2 is the leader",
             Assert.IsType<LeadershipResult.Rejected>(await cluster["n3"].FailOverAsync(Cancellation)).Why,
             StringComparison.Ordinal
         );
