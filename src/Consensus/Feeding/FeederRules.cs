@@ -125,7 +125,8 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
 
         // Without a zone, a replica is taken to be near the leader. Of two replicas that feed, the busier one stays.
         var best = _members
-            .Values.Where(other => other != replica && MayFeed(other, replica) && Suits(other, replica))
+            .Values.Where(other => other != replica && MayFeed(other, replica))
+            .Where(other => Suits(other, replica) || (replica.Match == 0 && IsStarting(other, now)))
             .Where(other => replica.Zone is not null || other.IsNear)
             .Where(other => !other.IsReplica || LoadOf(other.Id) >= LoadOf(replica.Id))
             .Where(other => assignment.Failures.GetValueOrDefault(other.Id).RetryAt <= now)
@@ -146,6 +147,11 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
 
     private bool Suits(FeedView feeder, FeedView replica) =>
         feeder is { Responds: true, IsHealthy: true } && feeder.Match >= replica.Match && !Lags(feeder, replica);
+
+    // An empty replica counts as unhealthy until the leader has begun its snapshot. The others wait for that, or each
+    // would get its own.
+    private bool IsStarting(FeedView feeder, TimeSpan now) =>
+        feeder is { IsReplica: true, Responds: true, Match: 0 } && now - _replicas[feeder.Id].AdvancedAt <= timeout;
 
     // Only a follower that could take its place counts: a zone behind a slow link lags whoever feeds it. A replica that
     // gets a snapshot would lose it by a change.

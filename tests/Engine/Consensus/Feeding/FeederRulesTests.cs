@@ -28,6 +28,16 @@ public sealed class FeederRulesTests
     }
 
     [Fact]
+    public void New_replicas_wait_briefly_for_the_first_snapshot_to_begin()
+    {
+        var first = Replica("r1", "b", 0) with { IsHealthy = false };
+        var second = first with { Id = "r2" };
+
+        Assert.Equal("n1 r1", At(0, first, second));
+        Assert.Equal("n1 n1", At(1.1, first, second));
+    }
+
+    [Fact]
     public void New_replicas_wait_for_the_one_that_gets_the_snapshot()
     {
         var (first, second) = (Replica("r1", "b", 0), Replica("r2", "b", 0));

@@ -108,7 +108,9 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     public async Task A_write_whose_answer_gets_no_memory_is_not_done()
     {
         using var others = Pool.Leave(4 * MiB);
-        var client = new EtcdClient(_node, ("grpc-timeout", "2S"));
+
+        // The calls wait for memory until this deadline. A loaded machine needs seconds to get that far.
+        var client = new EtcdClient(_node, ("grpc-timeout", "8S"));
 
         var statuses = await Task.WhenAll(
             client.FailAsync("KV/Txn", Txn(Range("a", "b"))),
