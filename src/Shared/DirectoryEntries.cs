@@ -3,6 +3,8 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftCluster.Shared;
 
+#pragma warning disable RS0030 // The state machine bans file access, except in Storage/, which calls this class.
+
 /// <summary>Renames, deletes and syncs the entries of a directory, with the same result on every platform.</summary>
 internal static partial class DirectoryEntries
 {
@@ -19,6 +21,11 @@ internal static partial class DirectoryEntries
 
     public static void Move(string from, string to, bool overwrite = false) =>
         RetryWhileInUse(() => File.Move(from, to, overwrite));
+
+    public static void Delete(string file) => RetryWhileInUse(() => File.Delete(file));
+
+    public static void DeleteTree(string directory) =>
+        RetryWhileInUse(() => Directory.Delete(directory, recursive: true));
 
     /// <summary>
     /// Windows can't replace or delete a file that another program has open, as a virus scanner does briefly.

@@ -50,7 +50,7 @@ internal sealed class TemporaryData : IDisposable
         Attempt(() =>
         {
             Lock(root, FileMode.Open).Dispose();
-            Directory.Delete(root, recursive: true);
+            DirectoryEntries.DeleteTree(root);
         });
 
     private static void Attempt(Action action)

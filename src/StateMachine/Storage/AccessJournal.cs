@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using RaftCluster.Shared;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -115,7 +116,7 @@ public sealed class AccessJournal
         {
             if (File.Exists(path))
             {
-                File.Delete(path);
+                DirectoryEntries.Delete(path);
                 _directory.Sync();
             }
         }

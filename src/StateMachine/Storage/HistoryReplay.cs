@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Replay;
 
@@ -238,7 +239,7 @@ public sealed class HistoryReplay : IDisposable
         _instance.Dispose();
         if (_isScratchCopy)
         {
-            Directory.Delete(_instance.Database.Folder, recursive: true);
+            DirectoryEntries.DeleteTree(_instance.Database.Folder);
         }
     }
 

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
@@ -129,7 +131,7 @@ internal static class StoreCheckpoint
             Path.Combine(database.Rocks.Directory!.Path, "CURRENT"),
             Path.Combine(folder, "CURRENT")
         );
-        Directory.Delete(folder, recursive: true);
+        DirectoryEntries.DeleteTree(folder);
         return isLinked || OperatingSystem.IsWindows();
     }
 
@@ -160,7 +162,7 @@ internal static class StoreCheckpoint
         foreach (var log in Directory.GetFiles(folder, "*.log"))
         {
             Invariant.Holds(new FileInfo(log).Length == 0, "RocksDB's own write-ahead log must be empty");
-            File.Delete(log);
+            DirectoryEntries.Delete(log);
         }
     }
 
@@ -171,7 +173,7 @@ internal static class StoreCheckpoint
         {
             if (Directory.Exists(folder))
             {
-                Directory.Delete(folder, recursive: true);
+                DirectoryEntries.DeleteTree(folder);
             }
 
             return null;

@@ -66,7 +66,7 @@ internal sealed class StoreFile : IDisposable
     public void Sync() => TranslateErrors(() => FileSync.Sync(_handle, _path));
 
     /// <summary>Unlinks the file. It stays readable while it is open.</summary>
-    public void Delete() => TranslateErrors(() => File.Delete(_path));
+    public void Delete() => TranslateErrors(() => DirectoryEntries.Delete(_path));
 
     public void Dispose() => _handle.Dispose();
 

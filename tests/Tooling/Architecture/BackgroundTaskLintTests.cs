@@ -49,6 +49,17 @@ public sealed partial class BackgroundTaskLintTests
             select source.Path
         );
 
+    [Fact]
+    public void Files_are_deleted_and_renamed_by_the_calls_that_retry_on_Windows() =>
+        Assert.Empty(
+            from source in SourcesIn("src/Node/", "src/Consensus/", "src/StateMachine/", "src/Cli/")
+            where Unretried().IsMatch(source.Code)
+            select source.Path
+        );
+
+    [GeneratedRegex(@"(?<!RetryWhileInUse\(\(\) =>\s+)\b(File|Directory)\.(Delete|Move)\(")]
+    private static partial Regex Unretried();
+
     private static IEnumerable<SourceFile> SourcesIn(params string[] folders) =>
         Repository
             .Sources()

@@ -140,7 +140,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         if (failure is null)
         {
             await File.WriteAllTextAsync(AuthorityFile, remaining, CancellationToken.None);
-            File.Delete(OutgoingFile);
+            DirectoryEntries.Delete(OutgoingFile);
             await rotation.SayAsync(
                 "done",
                 $"done: give {AuthorityFile} to every client, so that it rejects the old CA"

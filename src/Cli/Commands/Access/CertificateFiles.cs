@@ -76,9 +76,9 @@ internal static class CertificateFiles
         {
             if (Directory.Exists(next))
             {
-                File.Delete(Path.Combine(next, certificate));
-                File.Delete(Path.Combine(next, key));
-                Directory.Delete(next);
+                DirectoryEntries.Delete(Path.Combine(next, certificate));
+                DirectoryEntries.Delete(Path.Combine(next, key));
+                DirectoryEntries.RetryWhileInUse(() => Directory.Delete(next));
             }
         }
     }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Json;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -236,7 +237,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
         }
         finally
         {
-            folder.Delete(recursive: true);
+            DirectoryEntries.DeleteTree(folder.FullName);
         }
     }
 }

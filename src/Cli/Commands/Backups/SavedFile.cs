@@ -59,7 +59,7 @@ internal sealed class SavedFile : IAsyncDisposable
         await Stream.DisposeAsync();
         if (!_isSaved)
         {
-            File.Delete(_path + Unfinished);
+            DirectoryEntries.Delete(_path + Unfinished);
         }
     }
 }

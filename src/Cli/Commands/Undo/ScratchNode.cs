@@ -122,7 +122,7 @@ internal static class ScratchNode
         }
         finally
         {
-            Directory.Delete(folder, recursive: true);
+            DirectoryEntries.DeleteTree(folder);
         }
     }
 

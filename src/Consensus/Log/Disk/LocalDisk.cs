@@ -31,7 +31,7 @@ internal sealed class LocalDisk : IDisk
             {
                 if (Directory.Exists(folder))
                 {
-                    DirectoryEntries.RetryWhileInUse(() => Directory.Delete(folder, recursive: true));
+                    DirectoryEntries.DeleteTree(folder);
                 }
             }
         );
@@ -75,8 +75,7 @@ internal sealed class LocalDisk : IDisk
     public void Rename(string from, string to) =>
         Guard("renaming", from, () => DirectoryEntries.Move(from, to, overwrite: true));
 
-    public void Delete(string path) =>
-        Guard("deleting", path, () => DirectoryEntries.RetryWhileInUse(() => File.Delete(path)));
+    public void Delete(string path) => Guard("deleting", path, () => DirectoryEntries.Delete(path));
 
     /// <summary>Makes the names in a folder durable: those of files that were created, renamed or deleted.</summary>
     public void SyncFolder(string folder)

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 
@@ -116,7 +117,7 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
         {
             var path = Path.Combine(folder, "index-sort.tmp");
             _file = new FileStream(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Delete, FileBufferBytes);
-            File.Delete(path);
+            DirectoryEntries.Delete(path);
         }
 
         SortRun();

@@ -206,7 +206,7 @@ public sealed class DataFolder : IDisposable
         {
             if (!WasLeftOpen)
             {
-                File.Delete(PathOf(PidFileName));
+                DirectoryEntries.Delete(PathOf(PidFileName));
             }
         }
         catch (Exception left) when (left is IOException or UnauthorizedAccessException)

@@ -57,7 +57,7 @@ internal static class RestoredReplicas
         var endsAtLastBackup = restoresAllOfLast && chain.Segments == 0;
         if (endsAtLastBackup && !last.Header.HasLeaderlessRows && !File.Exists(lastRows))
         {
-            File.Delete(earlierRows);
+            DirectoryEntries.Delete(earlierRows);
             return [];
         }
 
@@ -70,7 +70,7 @@ internal static class RestoredReplicas
             Append(lastRows, earlierRows, fromEarlier);
         }
 
-        File.Delete(earlierRows);
+        DirectoryEntries.Delete(earlierRows);
         return [.. tables.Select(Describe)];
 
         bool IsInLastBackup(Table table)

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -80,7 +81,7 @@ internal sealed class UnfinishedFolder : IDisposable
     {
         if (!_existed)
         {
-            Directory.Delete(_path, recursive: true);
+            DirectoryEntries.DeleteTree(_path);
             return;
         }
 
@@ -89,11 +90,11 @@ internal sealed class UnfinishedFolder : IDisposable
         {
             if (entry is DirectoryInfo folder)
             {
-                folder.Delete(recursive: true);
+                DirectoryEntries.DeleteTree(folder.FullName);
             }
             else
             {
-                entry.Delete();
+                DirectoryEntries.Delete(entry.FullName);
             }
         }
     }

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -48,7 +49,7 @@ internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
         // Only its owner can read the file. Unlinking it at once leaves no secrets behind if the import is killed.
         var path = Path.GetTempFileName();
         var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
-        File.Delete(path);
+        DirectoryEntries.Delete(path);
         return file;
     }
 

@@ -357,7 +357,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         else if (mayEndAfterTarget && !target.Excludes(reader.Header))
         {
             // The increment has turned out to end within the target.
-            File.Delete(earlierRows);
+            DirectoryEntries.Delete(earlierRows);
         }
     }
 
@@ -372,7 +372,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             return;
         }
 
-        File.Delete(leaderlessRows);
+        DirectoryEntries.Delete(leaderlessRows);
         if (File.Exists(earlierRows))
         {
             DirectoryEntries.Move(earlierRows, leaderlessRows);

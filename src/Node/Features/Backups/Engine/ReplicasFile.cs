@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Node.Features.Backups;
 
 /// <summary>
@@ -19,5 +21,5 @@ internal sealed record ReplicasFile(string Path, long Length) : IDisposable
     /// <summary>The file's entry in the backup's header.</summary>
     public BackupFile File => new(Name, Length);
 
-    public void Dispose() => System.IO.File.Delete(Path);
+    public void Dispose() => DirectoryEntries.Delete(Path);
 }

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
@@ -130,7 +131,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
         {
             var path = Path.Combine(folder, $"snapshot-{Guid.NewGuid():n}.tmp");
             _file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete);
-            File.Delete(path);
+            DirectoryEntries.Delete(path);
         }
 
         Sort();

@@ -5,6 +5,7 @@ using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -200,7 +201,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
         catch
         {
-            File.Delete(path);
+            DirectoryEntries.Delete(path);
             throw;
         }
     }

@@ -63,7 +63,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
         }
         catch
         {
-            File.Delete(temporaryPath);
+            DirectoryEntries.Delete(temporaryPath);
             throw;
         }
     }
@@ -73,7 +73,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
     public Task DeleteAsync(ArchivedFile file, CancellationToken token)
     {
         // No sync: a file that returns after a crash is removed after the next full backup.
-        File.Delete(file.Address);
+        DirectoryEntries.Delete(file.Address);
         return Task.CompletedTask;
     }
 
@@ -95,7 +95,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
 
     public Task DeleteMarkerAsync(string history, string name, CancellationToken token)
     {
-        File.Delete(Path.Combine(folder, history, name));
+        DirectoryEntries.Delete(Path.Combine(folder, history, name));
         LocalDisk.Instance.SyncFolder(Path.Combine(folder, history));
         return Task.CompletedTask;
     }
@@ -122,7 +122,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
                 var address = path[..^BackupFormat.Unfinished.Length];
                 if (ArchivedFile.Parse(address, owner.History, bytes: 0) is { } file && isAbandoned(file))
                 {
-                    File.Delete(path);
+                    DirectoryEntries.Delete(path);
                 }
             }
         }

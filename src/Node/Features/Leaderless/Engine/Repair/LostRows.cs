@@ -62,7 +62,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         catch (IOException)
         {
             // A partial file would look like the complete rows.
-            File.Delete(path);
+            DirectoryEntries.Delete(path);
             throw;
         }
         catch (UnauthorizedAccessException denied)
@@ -98,7 +98,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
 
         if (count == 0)
         {
-            File.Delete(path);
+            DirectoryEntries.Delete(path);
         }
 
         // The caller removes the rows next, so the file's name must be on disk too.

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -33,7 +34,7 @@ internal sealed partial class LocalReplicaManager
         BecomeOnlyOwner(replica);
 
         // Last, so that a crash repeats the import.
-        File.Delete(restored);
+        DirectoryEntries.Delete(restored);
         LocalDisk.Instance.SyncFolder(options.Data);
     }
 
