@@ -60,8 +60,12 @@ internal static class PathText
             || letter is '/' or '.' or '-' or '_' or ':' or '+'
         )
             ? path
-        : OperatingSystem.IsWindows() ? $"\"{Path.TrimEndingDirectorySeparator(path)}\""
+        : OperatingSystem.IsWindows() ? QuoteForPowerShell(Path.TrimEndingDirectorySeparator(path))
         : $"'{path.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+
+    /// <summary>Quotes a command's first word. Without its call operator, PowerShell would read a string.</summary>
+    public static string QuoteProgram(string path) =>
+        OperatingSystem.IsWindows() && Quote(path) != path ? $"& {Quote(path)}" : Quote(path);
 
     /// <summary>Escapes invisible characters for a message, such as <c>\r</c> for a carriage return.</summary>
     public static string Escape(string path) =>
@@ -78,6 +82,15 @@ internal static class PathText
                 }
             )
         );
+
+    // Double quotes also work in cmd.exe, but both shells expand variables in them. PowerShell accepts curly quotes too.
+    private static string QuoteForPowerShell(string path) =>
+        path.Any(letter => letter is '$' or '`' or '%' or '“' or '”' or '„')
+            ? $"'{string.Concat(path.Select(DoubleIfSingleQuote))}'"
+            : $"\"{path}\"";
+
+    private static string DoubleIfSingleQuote(char letter) =>
+        new(letter, letter is '\'' or '‘' or '’' or '‚' or '‛' ? 2 : 1);
 
     private static string DescribeCharacter(char letter) =>
         letter switch

@@ -2,7 +2,7 @@ namespace RaftCluster.Shared;
 
 /// <summary>
 /// Sets the permissions of directories and files with rows or keys, so that other users can't read them. This source is
-/// compiled into the node and raftctl.
+/// compiled into the node, raftctl and the configuration provider.
 /// </summary>
 internal static class PrivateFolder
 {

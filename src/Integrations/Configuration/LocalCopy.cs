@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Extensions.Configuration;
 
@@ -50,16 +51,10 @@ internal sealed partial class LocalCopy(string path, string prefix, Action<Excep
         var draft = $"{path}.{Guid.NewGuid():N}";
         try
         {
-            var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-            if (!OperatingSystem.IsWindows())
-            {
-                options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-            }
-
             _ = Directory.CreateDirectory(Path.GetDirectoryName(path)!);
             try
             {
-                using (var file = new FileStream(draft, options))
+                using (var file = PrivateFolder.CreateFile(draft, FileMode.CreateNew))
                 {
                     JsonSerializer.Serialize(file, new Saved(Version, prefix, new(rows.Rows)), CopyJson.Default.Saved);
                     file.Flush(flushToDisk: true);

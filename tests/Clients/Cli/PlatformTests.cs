@@ -1,7 +1,7 @@
 using System.Diagnostics;
-using System.Security.AccessControl;
 using RaftCluster.Cli;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Space;
 using RaftCluster.StateMachine.Storage;
@@ -28,7 +28,7 @@ public sealed class PlatformTests : IDisposable
 
     private string Backup => _folder.Sub("backup");
 
-    private string Data => _folder.Sub("ada's data");
+    private string Data => _folder.Sub("ada's $data");
 
     public void Dispose() => _folder.Dispose();
 
@@ -122,28 +122,20 @@ public sealed class PlatformTests : IDisposable
     }
 
     [Fact]
-    public async Task Data_and_backups_do_not_inherit_rights_for_everyone()
+    public async Task Data_backups_and_audit_log_do_not_inherit_rights_for_everyone()
     {
-        if (!OperatingSystem.IsWindows())
-        {
-            Assert.Skip(OnlyWindows);
-            return;
-        }
-
-        const AccessControlSections access = AccessControlSections.Access;
-        const string everyone = ";WD)";
-        var open = new DirectorySecurity();
-        open.SetSecurityDescriptorSddlForm($"D:P(A;OICI;FA;;{everyone}", access);
-        new DirectoryInfo(_folder.Path).SetAccessControl(open);
+        Assert.SkipUnless(OperatingSystem.IsWindows(), OnlyWindows);
+        OtherUsers.Admit(_folder.Path);
 
         Assert.Null(DataFolder.Open(Data, out var data));
         data!.Dispose();
         await SaveAsync();
+        using var audit = new AuditFile(_folder.Sub("audit"), maxSize: 4);
+        audit.Write("{}\n"u8);
+        audit.Write("{}\n"u8);
 
-        var rules =
-            new DirectorySecurity(Data, access).GetSecurityDescriptorSddlForm(access)
-            + new FileSecurity(Backup, access).GetSecurityDescriptorSddlForm(access);
-        Assert.DoesNotContain(everyone, rules, StringComparison.Ordinal);
+        Assert.True(OtherUsers.HaveAccess(_folder.Path));
+        Assert.DoesNotContain([Data, Backup, audit.Path, audit.Path + ".1"], OtherUsers.HaveAccess);
     }
 
     [Fact]
@@ -189,9 +181,9 @@ public sealed class PlatformTests : IDisposable
     public async Task Restore_quotes_the_path_in_the_command_that_it_prints()
     {
         await SaveAsync();
-        var quoted = OperatingSystem.IsWindows() ? $"\"{Data}\"" : $"'{_folder.Path}/ada'\\''s data'";
+        var quoted = OperatingSystem.IsWindows() ? @"\ada''s $data" : @"/ada'\''s $data";
 
-        await ExpectAsync(ExitCode.Ok, $"--data {quoted} --http", Restore(NodeAssembly));
+        await ExpectAsync(ExitCode.Ok, $"--data '{_folder.Path}{quoted}' --http", Restore(NodeAssembly));
     }
 
     [Fact, Long]

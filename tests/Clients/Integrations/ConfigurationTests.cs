@@ -197,6 +197,7 @@ public sealed class ConfigurationTests : NodeTests
     [Fact]
     public async Task Start_without_the_cluster_takes_the_private_copy_or_fails()
     {
+        OtherUsers.Admit(_folder.FullName);
         Assert.Throws<ClusterUnavailableException>(() => Load(isAway: true));
         await PutAsync("config/app/Secret", "s");
         Load().Dispose();
@@ -204,10 +205,7 @@ public sealed class ConfigurationTests : NodeTests
         using var configuration = Load(isAway: true);
 
         Assert.Equal("s", configuration["Secret"]);
-        Assert.True(
-            OperatingSystem.IsWindows()
-                || File.GetUnixFileMode(Copy) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)
-        );
+        Assert.False(OtherUsers.HaveAccess(Copy));
     }
 
     [Fact]

@@ -39,6 +39,13 @@ public sealed class PathTextTests
     public void A_drive_is_a_slip_except_on_Windows() =>
         Assert.Equal(OperatingSystem.IsWindows(), PathText.FindMistake(@"C:\Program Files (x86)\raft") is null);
 
+    [Theory]
+    [InlineData("node", "node", "node")]
+    [InlineData("my node", "'my node'", "& \"my node\"")]
+    [InlineData("a`b’s", "'a`b’s'", "& 'a`b’’s'")]
+    public void Program_is_quoted_for_the_shell_of_the_platform(string path, string sh, string powerShell) =>
+        Assert.Equal(OperatingSystem.IsWindows() ? powerShell : sh, PathText.QuoteProgram(path));
+
     [Fact]
     public void A_disk_with_a_number_may_have_folders()
     {

@@ -53,6 +53,10 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
             // The file shows who acted from which address, so only its owner and its group may read it.
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         }
+        else if (isNew)
+        {
+            PrivateFolder.CreateFile(path, FileMode.OpenOrCreate).Dispose();
+        }
 
         // Only a FileStream can create the file with these permissions. The writes use the handle that is opened below.
         using (var stream = new FileStream(path, options))

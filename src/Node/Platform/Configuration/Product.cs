@@ -35,10 +35,11 @@ internal static class Product
         }
 
         var program = Environment.ProcessPath ?? name;
+        var command = PathText.QuoteProgram(program);
         // If the node runs as "dotnet raftcluster-node.dll", the process is dotnet, and the command needs the DLL too.
         return Path.GetFileNameWithoutExtension(program) == "dotnet"
-            ? $"{PathText.Quote(program)} {PathText.Quote(Path.Combine(AppContext.BaseDirectory, name + ".dll"))}"
-            : PathText.Quote(program);
+            ? $"{command} {PathText.Quote(Path.Combine(AppContext.BaseDirectory, name + ".dll"))}"
+            : command;
     }
 
     private static DateTimeOffset ReadStart()
