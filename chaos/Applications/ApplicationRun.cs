@@ -1,3 +1,4 @@
+using System.Text.Json;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Runs;
 using RaftCluster.Chaos.Workloads;
@@ -23,6 +24,7 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
     public async Task RunAsync(ChaosRun run, IReadOnlyList<PlannedFault> plan)
     {
         await run.StartAsync();
+        run.Context.ExtraTime = await ReadExtraTimeAsync(run.Group.Nodes[0].Http);
         try
         {
             await ProbeAsync(run.Context.World, () => InjectAsync(run, plan));
@@ -44,6 +46,27 @@ internal sealed class ApplicationRun(RunOptions options, CancellationToken inter
 
     /// <inheritdoc/>
     public void Dispose() => _faultsEnd.Dispose();
+
+    /// <summary>
+    /// The harness's bounds suit an election timeout of up to 2 s. A repeated election, or the detection of a hung
+    /// disk, takes several timeouts.
+    /// </summary>
+    private static async Task<TimeSpan> ReadExtraTimeAsync(Uri node)
+    {
+        try
+        {
+            using var connection = new HttpConnection(node);
+            var response = await connection.SendAsync("GET", "/v1/node", body: null);
+            using var report = JsonDocument.Parse(response.Body);
+            return report.RootElement.TryGetProperty("electionTimeoutMs", out var timeout)
+                ? TimeSpan.FromMilliseconds(Math.Max(0, timeout.GetDouble() - 2000) * 8)
+                : throw new HarnessException($"{node} did not report its election timeout: status {response.Status}");
+        }
+        catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
+        {
+            throw new HarnessException($"{node} did not report its election timeout: {silent.Message}");
+        }
+    }
 
     private void NoteMissedFaults(ChaosRun run, IReadOnlyList<PlannedFault> plan, bool hasPassed)
     {

@@ -56,16 +56,17 @@ internal static class Gaps
     {
         (string Name, long[] Ends)[] both = [("write", Ends(history, IsWrite)), ("read", Ends(history, IsFreshRead))];
         var last = history.Operations.Select(operation => operation.Begin).DefaultIfEmpty(0).Max();
+        var bound = Bound + (history.End?.ExtraTime ?? 0);
         return from fault in history.Faults
             where
-                fault.End + Bound < last
-                && !history.Faults.Any(other => other.Begin < fault.End + Bound && other.End > fault.End)
+                fault.End + bound < last
+                && !history.Faults.Any(other => other.Begin < fault.End + bound && other.End > fault.End)
             from each in both
-            where each.Ends.Length > 0 && !each.Ends.Any(end => end > fault.End && end <= fault.End + Bound)
+            where each.Ends.Length > 0 && !each.Ends.Any(end => end > fault.End && end <= fault.End + bound)
             select new Violation(
                 Promise.RecoveryIsBounded,
                 $"after {fault.Fault} of {string.Join(' ', fault.Nodes)}, healed at {fault.End / 1e6:0.0} s",
-                $"a {each.Name} within {Bound / 1_000_000} s",
+                $"a {each.Name} within {bound / 1_000_000} s",
                 "none"
             );
     }

@@ -46,6 +46,9 @@ internal sealed class FaultContext
     /// </summary>
     public NodeProcess? Rotten { get; set; }
 
+    /// <summary>What the user's long election timeout adds to each wait for an election or a stalled disk.</summary>
+    public TimeSpan ExtraTime { get; set; }
+
     /// <summary>The nodes.</summary>
     public IReadOnlyList<NodeProcess> Nodes => Group.Nodes;
 

@@ -64,7 +64,7 @@ internal sealed class HungDiskFault(string name, string what, DiskCalls calls) :
             {
                 clock.Restart();
             }
-            else if (clock.Elapsed > _timeLimit)
+            else if (clock.Elapsed > _timeLimit + context.ExtraTime)
             {
                 context.Violate(
                     new Violation(

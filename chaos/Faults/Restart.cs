@@ -31,7 +31,7 @@ internal static class Restart
             var acknowledged = context.Journal.Acknowledged;
             _ =
                 await Until.HasAsync(
-                    _bound,
+                    _bound + context.ExtraTime,
                     () => Task.FromResult(context.Journal.Acknowledged > acknowledged + 20 ? context : null),
                     CancellationToken.None
                 ) ?? Fail(context, first, "successful writes with a majority");
@@ -58,7 +58,7 @@ internal static class Restart
             }
         }
 
-        if (!await Until.IsAsync(_bound, IsRebuiltAsync))
+        if (!await Until.IsAsync(_bound + context.ExtraTime, IsRebuiltAsync))
         {
             _ = Fail(context, [node], "a node that is rebuilt after it lost its data directory");
         }
@@ -75,7 +75,7 @@ internal static class Restart
         {
             _ =
                 await Until.HasAsync(
-                    _bound,
+                    _bound + context.ExtraTime,
                     async () =>
                     {
                         StartIfRotten(context, node);
@@ -101,7 +101,7 @@ internal static class Restart
             new Violation(
                 Promise.NodesRecover,
                 string.Join(' ', nodes.Select(node => node.Id)),
-                $"{what}, within {_bound.TotalSeconds} s of a restart",
+                $"{what}, within {(_bound + context.ExtraTime).TotalSeconds} s of a restart",
                 NodeProcess.Ends(nodes)
             )
         );

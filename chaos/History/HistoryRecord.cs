@@ -175,6 +175,9 @@ internal sealed record EndRecord : HistoryRecord
 
     /// <summary>What could not be checked; empty when everything could.</summary>
     public IReadOnlyList<string> Unjudged { get; init; } = [];
+
+    /// <summary>What a long election timeout adds to the bound on recovery, in microseconds.</summary>
+    public long ExtraTime { get; init; }
 }
 
 /// <summary>A violation, as text.</summary>

@@ -292,6 +292,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                             )),
                     ],
                     Unjudged = _unjudged,
+                    ExtraTime = (long)Context.ExtraTime.TotalMicroseconds,
                 }
             );
         }
@@ -396,8 +397,9 @@ internal sealed class ChaosRun : IAsyncDisposable
     public async Task RecoverAsync()
     {
         Phase = "waiting for the nodes to recover";
+        var bound = _bound + Context.ExtraTime;
         var recovered = await Until.IsAsync(
-            _bound,
+            bound,
             async () =>
             {
                 var views = await Task.WhenAll(Group.Nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)));
@@ -412,7 +414,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                 new Violation(
                     Promise.NodesRecover,
                     "all nodes",
-                    $"nodes that serve and know one leader within {_bound.TotalSeconds} s of the last healing",
+                    $"nodes that serve and know one leader within {bound.TotalSeconds} s of the last healing",
                     NodeProcess.Ends(Group.Nodes)
                 )
             );

@@ -71,6 +71,17 @@ public sealed class ChaosCommandTests : IDisposable
         ExpectAsync(5, "its --timeout. The cluster kept", "--faults=kill-all", "--timeout=10s", "--", "sleep", "3600");
 
     [Fact, Long]
+    public Task Hung_disk_is_no_violation_under_a_long_election_timeout()
+    {
+        Needs.UnixFile("/usr/bin/gcc");
+        Write("plan", """{"steps":[{"at":0,"fault":"hung-disk","for":600}]}""");
+
+        // A node withdraws after one and a half election timeouts, and the usual bound is 20 s.
+        const string line = "--scenario plan --node-option election-timeout=15s -- sleep 30";
+        return ExpectAsync(0, "hung-disk", line.Split(' '));
+    }
+
+    [Fact, Long]
     public async Task Wallet_of_the_manual_fails_and_passes_after_its_repair()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/python3") && File.Exists("/usr/bin/gcc"), "It needs Python and gcc.");

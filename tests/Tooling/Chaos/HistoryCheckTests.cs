@@ -219,7 +219,10 @@ public sealed class HistoryCheckTests
 
         Assert.Equal(700, Assert.Single(Gaps.Measure(new RunHistory(records))).Write);
         Assert.Empty(Gaps.Judge(new RunHistory(records)));
-        Assert.Single(Gaps.Judge(new RunHistory([.. records, Ops.Fault("kill-all", 31_000_000, 32_000_000, "n1")])));
+        records.Add(Ops.Fault("kill-all", 31_000_000, 32_000_000, "n1"));
+        Assert.Single(Gaps.Judge(new RunHistory(records)));
+        Assert.Single(Gaps.Judge(new RunHistory([.. records, new EndRecord { At = 0, ExtraTime = 2_000_000 }])));
+        Assert.Empty(Gaps.Judge(new RunHistory([.. records, new EndRecord { At = 0, ExtraTime = 4_000_000 }])));
     }
 
     private static Operation Append(string list, long begin, long end, long revision) =>
