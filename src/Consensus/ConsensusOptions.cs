@@ -116,6 +116,9 @@ public sealed record ConsensusOptions
     /// <summary>Whether only an operator may give up the leaderless rows of an unreachable member.</summary>
     public bool StrictRemoval { get; init; }
 
+    /// <summary>Whether a node with an unknown address is rejected until a known member confirms it.</summary>
+    public bool StrictAddresses { get; init; }
+
     /// <summary>Whether a leader raises fences, lease ids and generated keys to the time before it writes.</summary>
     public bool UniqueIds { get; init; }
 

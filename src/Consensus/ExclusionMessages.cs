@@ -20,6 +20,13 @@ internal static class ExclusionMessages
         + "stop the copies, and let each original that has followed them join again with an empty data directory "
         + "(docs/operate/members.md)";
 
+    public static string Unconfirmed(string caller) =>
+        $"{caller} may be a clone: it has an unknown address, which no known member confirms. {AllowMove}";
+
+    public static string AllowMove =>
+        "If this lasts, and the nodes are not clones, restart them once with --strict-addresses=false "
+        + "(docs/operate/members.md)";
+
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because nodes restarted with empty data directories or old "
         + "copies. If the older cluster still has a leader, stop only the newer one's nodes. Otherwise, to keep the "

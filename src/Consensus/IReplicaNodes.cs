@@ -88,8 +88,12 @@ internal interface IReplicaHandler
     /// <inheritdoc cref="PrepareVoteChangeAsync"/>
     ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
 
-    /// <summary>Gives a leaving member its placement weight back, and returns whether that was committed.</summary>
-    Task<bool> CancelLeavingAsync(string node, CancellationToken cancellation);
+    /// <summary>
+    /// Gives a leaving member its placement weight back. An unresponsive one stays marked until it responds, or the
+    /// next attempt could take it for dead, and lose its rows.
+    /// </summary>
+    /// <returns>Whether that was committed; null if the weight was not recorded.</returns>
+    Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
 
     /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
     bool IsLeaving(string node);

@@ -17,6 +17,9 @@ public abstract record MemberChange(string Id)
         /// <inheritdoc cref="ConfiguredMember.IsVoteExpected"/>
         internal bool IsVoteExpected { get; init; }
 
+        /// <summary>Whether the request names a promotion, but in the form that nodes and older clients send.</summary>
+        internal bool IsPromotionAmbiguous { get; init; }
+
         public ConfiguredMember ToLearner() =>
             new(Member, MemberRole.Learner, IsReplica ? Promotion.Never : Promotion)
             {

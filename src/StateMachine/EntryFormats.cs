@@ -162,6 +162,12 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know tokens with the role <c>replica</c>.</summary>
     public const byte OfReplicaTokens = 9;
 
+    /// <summary>The oldest format whose readers know whether a token was granted the role <c>monitor</c>.</summary>
+    public const byte OfImplicitRoles = 9;
+
+    /// <summary>The oldest format whose readers keep the weight that a member had before its removal began.</summary>
+    public const byte OfFormerWeights = 9;
+
     /// <summary>The oldest format in which a failover moves guards, and a site records its revocations.</summary>
     public const byte OfHandovers = 9;
 

@@ -18,10 +18,12 @@ public readonly struct Writable
     public bool DeviceQuotas => _version >= EntryFormats.OfDeviceQuotas;
     public bool EnsuredTables => _version >= EntryFormats.OfEnsuredTables;
     public bool Failovers => _version >= EntryFormats.OfFailovers;
+    public bool FormerWeights => _version >= EntryFormats.OfFormerWeights;
     public bool FullDisks => _version >= EntryFormats.OfFullDisks;
     public bool Handovers => _version >= EntryFormats.OfHandovers;
     public bool HiddenSummands => _version >= EntryFormats.OfHiddenSummands;
     public bool IdOffset => _version >= EntryFormats.OfIdOffset;
+    public bool ImplicitRoles => _version >= EntryFormats.OfImplicitRoles;
     public bool LargeParts => _version >= EntryFormats.OfLargeParts;
     public bool Leaderless => _version >= EntryFormats.OfLeaderless;
     public bool ManyParkedLanes => _version >= EntryFormats.OfManyParkedLanes;

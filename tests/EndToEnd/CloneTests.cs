@@ -78,6 +78,42 @@ public sealed class CloneTests : ClusterTests
         }
     }
 
+    [Fact, Long]
+    public async Task With_the_profile_one_node_moves_but_all_need_the_operator()
+    {
+        await RestartAsync(moving: 1, "--profile", "production");
+        await Cluster.ReadyAsync();
+        await RequireAddressesAsync();
+
+        await RestartAsync(moving: 3, "--profile", "production");
+        foreach (var node in Cluster.Nodes)
+        {
+            await Eventually.HoldsAsync(
+                "it says what to do",
+                () => node.Log.Tail(int.MaxValue).Contains("--strict-addresses=false", StringComparison.Ordinal)
+            );
+        }
+
+        Assert.Equal(503, (await Cluster.Nodes[0].Client.PutAsync("a", "1", ("Raft-Wait", "3s"))).Status);
+
+        await RestartAsync(moving: 0, "--profile", "production", "--strict-addresses=false");
+        await Cluster.ReadyAsync();
+        await RequireAddressesAsync();
+
+        async Task RestartAsync(int moving, params string[] options)
+        {
+            var old = Cluster.Nodes.ToArray();
+            await TestCluster.KillAsync(old);
+            var next = old.Select((node, at) => at < moving ? Copy(node) : node.Settings).ToArray();
+            foreach (var (node, one) in old.Zip(next))
+            {
+                Cluster.Replace(node, new NodeProcess(one with { Members = MembersOf(next), Options = [.. options] }));
+            }
+
+            Cluster.StartAll();
+        }
+    }
+
     private static NodeSettings Copy(NodeProcess node)
     {
         var copy = TestCluster.NewSettings(node.Id, $"{node.Settings.Data}-copy", []);

@@ -63,13 +63,16 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         await RefusesAsync(Alone("x1", ports), ExitCode.Address);
     }
 
-    [Fact]
-    public async Task Node_with_history_ahead_of_its_clock_waits_until_told_to_go_on()
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Node_with_history_ahead_of_its_clock_waits_until_told_to_go_on(bool isOnlyInLog)
     {
         await using var cluster = await TestCluster.StartAsync(1);
-        var one = cluster.Nodes[0];
-        await one.StopAsync();
-        await WriteAsync(one.Settings, DateTimeOffset.UtcNow + TimeSpan.FromDays(3));
+        var settings = cluster.Nodes[0].Settings;
+        await cluster.Nodes[0].StopAsync();
+        await WriteAsync(settings, DateTimeOffset.UtcNow + TimeSpan.FromDays(3), isOnlyInLog);
+        await using var one = new NodeProcess(
+            isOnlyInLog ? settings with { Options = [.. settings.Options, "--unique-ids"] } : settings
+        );
 
         one.Start();
         await Eventually.HoldsAsync(
@@ -92,7 +95,7 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     }
 
     /// <summary>Writes a row as a leader does whose clock says so.</summary>
-    private static async Task WriteAsync(NodeSettings settings, DateTimeOffset at)
+    private static async Task WriteAsync(NodeSettings settings, DateTimeOffset at, bool isOnlyInLog)
     {
         var member = new Member(settings.Id, settings.Http, IPEndPoint.Parse(settings.Peer));
         await using var storage = await NodeStorage.OpenAsync(settings.Data, [member]);
@@ -102,6 +105,11 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
             Consensus.TestCluster.Put("a", "1")
         );
         Assert.True(await storage.Log.SyncAsync(storage.Log.Append(storage.Votes.Term, LogEntryKind.Command, entry)));
+        if (isOnlyInLog)
+        {
+            return;
+        }
+
         foreach (var each in storage.Log.Read(storage.Rows.Applied.Index + 1, storage.Log.LastIndex, int.MaxValue))
         {
             storage.Rows.Apply(each.Index, each.Term, each.Kind == LogEntryKind.Command ? each.Payload : default);

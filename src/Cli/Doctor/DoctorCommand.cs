@@ -82,16 +82,6 @@ internal static class DoctorCommand
             }
         }
 
-        // A node that has just started, or seen an election, is ready a moment later.
-        if (Examine(nodes).Findings.Any(finding => finding.Check == ProgressChecks.Ready))
-        {
-            await Task.Delay(TimeSpan.FromSeconds(1), context.Terminal.Time, context.Cancellation);
-            foreach (var (at, node) in nodes.Index().Where(each => each.Item.View.NotReady is not null).ToList())
-            {
-                nodes[at] = await QueryAsync(node.View);
-            }
-        }
-
         // Only a leader knows the state of the links and the subscriptions.
         var sites = views.Any(static view => view.Status?.Role == "leader")
             ? await SiteChecks.RunAsync(client, timeLimit, context.Cancellation)

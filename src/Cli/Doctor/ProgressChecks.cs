@@ -8,8 +8,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class ProgressChecks
 {
-    internal const string Ready = "ready";
-
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes)
     {
         var leader = ExaminedNode.LeaderOf(nodes);
@@ -36,8 +34,9 @@ internal static class ProgressChecks
                 && (other.Node is null || other.Node == node.Name)
             )
         select new Finding(
-            Severity.Warning,
-            Ready,
+            // A warning would change the exit code for scripts that run just after a restart.
+            Severity.Note,
+            "ready",
             node.Name,
             $"is not ready: {node.View.NotReady}",
             "Load balancers avoid this node. If that lasts, see the node's log."

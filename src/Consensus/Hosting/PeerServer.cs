@@ -111,7 +111,12 @@ internal sealed partial class PeerServer(
         Admit(connection, hello);
         try
         {
-            identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
+            // A mere handshake has not passed the AddressGate, so it may report a clone's log.
+            if (!options.StrictAddresses || hello.Channel != PeerChannel.Timing)
+            {
+                identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
+            }
+
             await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello, protocol))));
             served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
             served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);

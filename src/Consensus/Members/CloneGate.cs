@@ -18,7 +18,7 @@ internal sealed record CloneRejection(string Message, bool IsFinal, bool IsDupli
 /// Only a doubtful caller costs a probe. A restarted member is not doubtful: it advertises the configured addresses,
 /// and the connections to its predecessor are closed.
 /// </remarks>
-internal sealed class CloneGate(string self, PeerTable peers, CallerMembership callers, ForkDetector forks)
+internal sealed class CloneGate(string self, PeerTable peers, CallerMembership callers, ForkDetector forks, AddressGate addresses)
 {
     // The caller that a probe has cleared. That holds until the link reaches another process.
     private readonly ConditionalWeakTable<PeerMember, ProcessStamp> _cleared = [];
@@ -43,6 +43,7 @@ internal sealed class CloneGate(string self, PeerTable peers, CallerMembership c
         {
             (ForkVerdict.Proven, { IsDuplicate: true } clone) => clone with { IsFinal = true },
             (not ForkVerdict.None, _) => new(ExclusionMessages.Forked(self, name), IsFinal: false),
+            (_, null) when !isHandshakeOnly => await addresses.CheckAsync(name, caller, claim).WaitAsync(token),
             (_, var rejection) => rejection,
         };
     }

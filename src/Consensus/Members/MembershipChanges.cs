@@ -100,7 +100,7 @@ internal sealed partial class MembershipChanges(
                 {
                     Reason: MembershipRejection.WouldLoseQuorum or MembershipRejection.NobodyToLead
                 } final
-            ? await _replicas.AbandonRemovalAsync(change.Id, final, View, cancellation)
+            ? await _replicas.AbandonRemovalAsync(change.Id, final, View)
             : response;
     }
 

@@ -26,6 +26,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
     private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan _cancelTimeout = TimeSpan.FromSeconds(2);
+
     /// <summary>A removal that has not been requested again for this long is abandoned.</summary>
     private static readonly TimeSpan _abandonedAfter = TimeSpan.FromMinutes(1);
 
@@ -92,8 +94,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     public async Task<MembershipResponse.Rejected> AbandonRemovalAsync(
         string id,
         MembershipResponse.Rejected rejection,
-        MembershipView view,
-        CancellationToken cancellation
+        MembershipView view
     )
     {
         if (Handler is not { } handler || !handler.IsLeaving(id))
@@ -101,22 +102,26 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return rejection;
         }
 
-        var note = $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'";
+        // The request may have used up its own time.
+        using var timeout = new CancellationTokenSource(_cancelTimeout, time);
+        bool? isRestored;
         try
         {
-            // An unresponsive member stays marked, or the next attempt could take it for dead, and lose its rows.
-            cancellation.ThrowIfCancellationRequested();
-            if (rules.Responds(view, id) && await handler.CancelLeavingAsync(id, cancellation))
-            {
-                note = $"The removal is cancelled, and {id} has its placement weight again";
-            }
+            isRestored = await handler.CancelLeavingAsync(id, rules.Responds(view, id), timeout.Token);
         }
-        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {
-            // The caller still needs the reason for the rejection.
+            isRestored = false;
         }
 
-        return new MembershipResponse.Rejected(rejection.Reason, $"{rejection.Detail}. {note}");
+        var note = isRestored switch
+        {
+            true => $"The removal is cancelled, and {id} has its placement weight again",
+            false => $"The placement weight of {id} could not be restored yet, so retry",
+            null => $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'",
+        };
+        var reason = isRestored is false ? MembershipRejection.ChangeInProgress : rejection.Reason;
+        return new MembershipResponse.Rejected(reason, $"{rejection.Detail}. {note}");
     }
 
     /// <summary>Words the rejection of a change, and records whether its member is now leaving.</summary>

@@ -54,7 +54,7 @@ internal sealed class PeerLink : IPeerLink
         var host = _host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
             Alternative =
-                options.AlternativeAddress(to.Id) is { } other && other != to.Peer
+                !options.StrictAddresses && options.AlternativeAddress(to.Id) is { } other && other != to.Peer
                     ? new PeerHost(other, options.Resolve, TimeProvider.System)
                     : null,
         };

@@ -1,4 +1,6 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
@@ -18,6 +20,8 @@ internal static partial class ClockCheck
     /// <summary>The other nodes are queried once in this many polls.</summary>
     private const int PollsPerSurvey = 5;
 
+    private const int ReadBytes = 4 << 20;
+
     /// <summary>
     /// Waits while the history is ahead of the clock, because a machine that has just booted sets its clock soon. If
     /// the clock turns out to be right, the node continues. Time stamps never go back, so new entries then keep the
@@ -25,8 +29,7 @@ internal static partial class ClockCheck
     /// </summary>
     /// <returns>False when the node was told to stop first.</returns>
     public static async Task<bool> WaitAsync(
-        AppliedPosition applied,
-        ConfigurationAt members,
+        NodeStorage storage,
         NodeOptions options,
         StopSignal stop,
         Supervisor supervisor,
@@ -34,10 +37,12 @@ internal static partial class ClockCheck
         TimeProvider time
     )
     {
-        var history = UnixTime.FromMicroseconds(applied.Time);
+        // Unique ids rely on this wait: only a clock that has passed the ids can raise them.
+        var history = UnixTime.FromMicroseconds(options.UniqueIds ? LatestTimeIn(storage) : storage.Rows.Applied.Time);
+        var tolerance = options.MaxClockSkew;
         try
         {
-            for (var polls = 0; history - time.GetUtcNow() > options.MaxClockSkew; polls++)
+            for (var polls = 0; history - time.GetUtcNow() > tolerance; polls++)
             {
                 // The clock is right if the operator says so (--accept-history-time), or if a majority of the members
                 // has about the same time as this machine.
@@ -55,6 +60,7 @@ internal static partial class ClockCheck
 
                 if (polls == 0)
                 {
+                    tolerance = options.UniqueIds ? -tolerance : tolerance;
                     LogWaitsForClock(
                         log,
                         options.Node,
@@ -78,7 +84,31 @@ internal static partial class ClockCheck
         }
 
         Task<bool> MajorityAgreesAsync() =>
-            ClockSurvey.AgreesAsync(NodeHost.ConsensusOptionsOf(options), members, time, stop.Token);
+            ClockSurvey.AgreesAsync(NodeHost.ConsensusOptionsOf(options), storage.Newest, time, stop.Token);
+    }
+
+    /// <summary>In a snapshot of a running node, only the log has the latest entries.</summary>
+    private static long LatestTimeIn(NodeStorage storage)
+    {
+        var (log, latest) = (storage.Log, storage.Rows.Applied.Time);
+        var next = Math.Max(log.FirstIndex, storage.Rows.Applied.Index + 1);
+        try
+        {
+            while (next <= log.LastIndex && log.Read(next, log.LastIndex, ReadBytes) is [_, ..] entries)
+            {
+                next += entries.Count;
+                foreach (var entry in entries.Where(one => one.Kind == LogEntryKind.Command && !one.Payload.IsEmpty))
+                {
+                    latest = Math.Max(latest, EntryCodec.ReadHeader(entry.Payload.Span).Time);
+                }
+            }
+        }
+        catch (ExpectationException)
+        {
+            // The node reports an unreadable entry when it has to apply it.
+        }
+
+        return latest;
     }
 
     [LoggerMessage(
@@ -86,7 +116,8 @@ internal static partial class ClockCheck
         LogLevel.Warning,
         "node {Node} is waiting to start: this machine's clock says {Now}, but its data has timestamps up to "
             + "{History}. Set the clock. If it is right, a leader's clock was once ahead: start with "
-            + "--accept-history-time, and the node continues at once"
+            + "--accept-history-time, and the node continues at once. If this is a disk snapshot, first run "
+            + "'raftctl recover' on it, or fencing tokens can repeat"
     )]
     private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
 

@@ -87,7 +87,7 @@ internal sealed partial class NodeHost(
 
             // Wait while the clock is behind the stored history, as just after a boot. False means that the node was
             // told to stop meanwhile, which is no fault.
-            if (!await ClockCheck.WaitAsync(storage.Rows.Applied, storage.Newest, options, stop, supervisor, log, time))
+            if (!await ClockCheck.WaitAsync(storage, options, stop, supervisor, log, time))
             {
                 return null;
             }
@@ -441,6 +441,7 @@ internal sealed partial class NodeHost(
             ReplaceDeadVotersAfter = options.ReplaceDeadVoters,
             NeedsAllToBootstrap = options.FirstStart != FirstStart.Majority,
             StrictRemoval = options.StrictRemoval,
+            StrictAddresses = options.StrictAddresses,
             UniqueIds = options.UniqueIds,
             StateVersion = options.StateVersion,
             BeginsWithNewest = true,

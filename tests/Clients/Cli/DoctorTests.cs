@@ -287,8 +287,8 @@ public sealed class DoctorTests
         Assert.Equal(2, await new Prompt { Endpoints = away }.RunAsync("doctor"));
     }
 
-    [Theory, InlineData("fresh", 1), InlineData("drained", 0)]
-    public async Task Node_that_is_not_ready_is_a_warning_unless_it_is_drained(string check, int code)
+    [Theory, InlineData("fresh", true), InlineData("drained", false)]
+    public async Task Node_that_is_not_ready_is_a_note_unless_it_is_drained(string check, bool isNoted)
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/cluster", 200, View("n1", node.Url, disk: false));
@@ -296,8 +296,8 @@ public sealed class DoctorTests
         _ = node.On("GET", "/readyz?verbose", 503, $"[+]store ok\n[-]{check}: why\nreadyz failed\n");
         var prompt = new Prompt { Endpoints = node.Url };
 
-        Assert.Equal(code, await prompt.RunAsync("doctor", "--json"));
-        Assert.Equal(code == 1, prompt.Out.Contains($"is not ready: {check}: why", StringComparison.Ordinal));
+        Assert.Equal(0, await prompt.RunAsync("doctor", "--json"));
+        Assert.Equal(isNoted, prompt.Out.Contains($"is not ready: {check}: why", StringComparison.Ordinal));
     }
 
     [Fact]

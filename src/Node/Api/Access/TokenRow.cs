@@ -49,12 +49,17 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         this switch
         {
             { Right: Right.Replica } => EntryFormats.OfReplicaTokens,
+            _ when IsRoleImplicit != IsRoleImplicitByDefault => EntryFormats.OfImplicitRoles,
             { Limits.IsEmpty: false } or { Without: not Capability.None } => EntryFormats.OfCallerLimits,
             { Expires: not null } => EntryFormats.OfTokenExpiry,
             { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,
             { Right: Right.Site } => EntryFormats.OfSharedTables,
             _ => EntryFormats.OfTransactions,
         };
+
+    /// <summary>Leaves out what an ordinary edit of a user must not raise the state version for.</summary>
+    public TokenRow StorableAt(int stateVersion) =>
+        Writable.At(stateVersion).ImplicitRoles ? this : this with { IsRoleImplicit = IsRoleImplicitByDefault };
 
     /// <summary>Finds a token; null when there is none.</summary>
     public static TokenRow? Find(IRowReader rows, string name) =>

@@ -86,15 +86,27 @@ internal static class ClusterRequests
         }
     }
 
-    private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done) =>
-        change is MemberChange.Add { IsPromotionAssigned: true, Promotion: Promotion.Auto }
-        && done.Now.Configuration.Find(change.Id) is { IsVoter: false, IsPromotionAssigned: false } learner
-            ? (
-                learner.Promotion is Promotion.Auto
-                    ? $"until the upgrade is finished, the option --promote of {change.Id} overrules this promotion"
-                    : $"{change.Id} is already a member, and keeps its promotion"
-            ) + $". If it stays a learner, run 'raftctl member promote {change.Id}'"
-            : null;
+    private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done)
+    {
+        if (change is not MemberChange.Add { Id: var id } add || done.Now.Configuration.Find(id) is not { IsVoter: false } learner)
+        {
+            return null;
+        }
+
+        var advice = $"If it stays a learner, run 'raftctl member promote {id}'";
+        return (add, learner) switch
+        {
+            ({ IsPromotionAssigned: false, IsPromotionAmbiguous: false }, _) => null,
+            _ when add.Promotion != learner.Promotion =>
+                $"{id} is already a member, and keeps its promotion. "
+                    + (add.Promotion is Promotion.Auto ? advice : $"To change that, use PATCH /v1/members/{id}"),
+            (_, { Promotion: not Promotion.Auto } or { IsPromotionAssigned: true }) => null,
+            ({ IsPromotionAmbiguous: true }, _) =>
+                $"the option --promote of {id} decides, because this request has no User-Agent, like those of "
+                    + $"raftctl before 0.7.0. {advice}",
+            _ => $"until the upgrade is finished, the option --promote of {id} overrules this promotion. {advice}",
+        };
+    }
 
     public static MembersBody Members(NodeServices node)
     {

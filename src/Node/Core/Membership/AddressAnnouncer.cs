@@ -101,7 +101,8 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
                     if (why != lastReason)
                     {
                         lastReason = why;
-                        LogNotYet(log, options.Node, why);
+                        var advice = options.StrictAddresses ? $". {ExclusionMessages.AllowMove}" : "";
+                        LogNotYet(log, options.Node, why + advice);
                     }
                 }
 

@@ -57,7 +57,7 @@ internal sealed class EtcdMethods
         var access = new AccessRows(session, proposals, reads);
         AddUsers(
             new AuthService(api.Authenticator, passwords, headers, reads),
-            new UserService(api.Authenticator, passwords, headers, access)
+            new UserService(api.Authenticator, passwords, headers, access, () => api.Consensus.StateVersion)
         );
         AddRoles(new RoleService(headers, access));
         AssignAuditActions();

@@ -43,6 +43,7 @@ internal static class ChangeMembers
             {
                 IsPromotionAssigned = false,
                 IsVoteExpected = addition!.Promotion == Promotion.Auto,
+                IsPromotionAmbiguous = addition.IsPromotionAssigned,
             };
         }
 

@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Http;
@@ -44,7 +45,8 @@ internal static class NodeView
             );
         }
 
-        if (call.Caller is { IsRoleImplicit: true } user)
+        // An older state version can't record the grant that would lift this.
+        if (call.Caller is { IsRoleImplicit: true } user && Writable.At(call.Api.Consensus.StateVersion).ImplicitRoles)
         {
             var detail =
                 $"the user '{user.Name}' was granted no role: grant it the role monitor to let it read the log";

@@ -77,6 +77,9 @@ public sealed partial record NodeOptions
     [SwitchOption("strict-removal", "require --dead to remove an unreachable member that may have leaderless rows")]
     public bool StrictRemoval { get; init; }
 
+    [SwitchOption("strict-addresses", "reject a node with an unknown address until a known member confirms it")]
+    public bool StrictAddresses { get; init; }
+
     [ChoiceOption("promote", "WAY", "auto manual never", "how a joining node becomes a voter: auto, manual or never")]
     public Promotion Promote { get; init; } = Promotion.Auto;
 

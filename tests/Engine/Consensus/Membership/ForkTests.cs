@@ -148,6 +148,40 @@ public sealed class ForkTests
         Assert.Equal(ForkVerdict.None, await detector.JudgeAsync(claim).AsTask().WaitAsync(Cancellation));
     }
 
+    [Theory, Long]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Strict_node_follows_a_move_only_if_a_known_member_confirms_it(bool reachesWitness)
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        await using var fork = TestCluster.Make(0);
+        await ForkAsync(cluster, fork, isRemoved: false);
+        await fork.StartAsync("n1");
+        await fork.StartAsync("n3", with: options => options with { Route = Without("n2") });
+        await PutAsync(fork, Durability.Quorum);
+
+        await cluster.StartAsync(
+            "n2",
+            with: options => options with { StrictAddresses = true, Route = Without(reachesWitness ? "n1" : "n3") }
+        );
+
+        var link = fork["n1"].Core.Peers.Find("n2")!.Link!;
+        await Eventually.HoldsAsync(
+            "n2 has judged the caller",
+            async () =>
+            {
+                var failure = await Record.ExceptionAsync(() => link.ConfirmAsync(Cancellation).AsTask());
+                return reachesWitness
+                    ? failure is null
+                    : failure?.Message.Contains("may be a clone", StringComparison.Ordinal) == true;
+            }
+        );
+        Assert.True(reachesWitness || cluster["n2"].Core.Callers.Find("n1") == cluster.Members[0]);
+
+        // Nothing listens at the former address of n1.
+        Func<Member, PeerAddress> Without(string id) => to => to.Id == id ? cluster.Members[0].Peer : to.Peer;
+    }
+
     private static async Task ForkAsync(TestCluster cluster, TestCluster fork, bool isRemoved)
     {
         // Until the log has a configuration, each node takes the members from its options.

@@ -132,21 +132,20 @@ public sealed class ReplicaGateTests
         Assert.False(_rows.HasBegunToLeave);
     }
 
-    [Fact]
-    public async Task Unresponsive_member_stays_leaving_and_the_rejection_says_so()
+    [Theory]
+    [InlineData(true, "weight again", true)]
+    [InlineData(false, "retry", false)]
+    [InlineData(null, "member set n2 --weight", true)]
+    public async Task Rejection_is_final_unless_restoring_the_weight_fails(bool? restores, string note, bool isFinal)
     {
-        _rows.HasBegunToLeave = true;
+        (_rows.HasBegunToLeave, _rows.RestoresWeight) = (true, restores);
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(_hour, 0));
 
-        var rejection = await _gate.AbandonRemovalAsync(
-            "n2",
-            new(MembershipRejection.WouldLoseQuorum, "no"),
-            view,
-            Token
-        );
+        var rejection = await _gate.AbandonRemovalAsync("n2", new(MembershipRejection.WouldLoseQuorum, "no"), view);
 
         Assert.True(_rows.HasBegunToLeave);
-        Assert.Contains("member set n2 --weight", rejection.Detail, StringComparison.Ordinal);
+        Assert.Equal(isFinal, rejection.Reason == MembershipRejection.WouldLoseQuorum);
+        Assert.Contains(note, rejection.Detail, StringComparison.Ordinal);
     }
 
     /// <summary>Asks with no time to wait, as the view never changes.</summary>
@@ -172,16 +171,18 @@ public sealed class ReplicaGateTests
     {
         public bool HasBegunToLeave { get; set; }
 
+        public bool? RestoresWeight { get; set; } = true;
+
         public bool HasTables => true;
 
         public Task<RemovalWait?> Verdict { get; init; } = Task.FromResult<RemovalWait?>(new("it has rows", false));
 
         public TaskCompletionSource Asked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public Task<bool> CancelLeavingAsync(string node, CancellationToken cancellation)
+        public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation)
         {
-            HasBegunToLeave = false;
-            return Task.FromResult(true);
+            HasBegunToLeave = !isAlive;
+            return Task.FromResult(RestoresWeight);
         }
 
         public bool IsLeaving(string node) => HasBegunToLeave;

@@ -36,6 +36,7 @@ public sealed class RoleTests : IAsyncLifetime
                 },
             }
         );
+        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
         (_root, _ann) = (new EtcdClient(_node, ("token", Admin)), new EtcdClient(_node, ("token", $"ann.{Secret}")));
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "ann", Password = Secret });
     }
@@ -70,6 +71,17 @@ public sealed class RoleTests : IAsyncLifetime
         }
 
         async Task<int> StatusAsync(string path) => (await _node.GetAsync(path, bearer)).Status;
+    }
+
+    [Fact]
+    public async Task User_is_stored_in_the_older_form_during_an_upgrade()
+    {
+        _node.Consensus.StateVersion = _node.Consensus.MaxStateVersion = 8;
+
+        await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = Secret });
+
+        var stored = await _node.GetAsync("/v1/tables/$tokens/rows/bob", $"Authorization: Bearer {Admin}");
+        Assert.Equal(["role", "sha256"], stored.Json.EnumerateObject().Select(field => field.Name));
     }
 
     [Fact]

@@ -45,10 +45,40 @@ public sealed class LeavingTests
         await node.PrepareLeavingAsync("n4", isAlive: true, Token);
         Assert.Equal(0, node.Placement.Settings.Of("n4").Weight);
 
-        Assert.True(await node.CancelLeavingAsync("n4", Token));
+        Assert.True(await node.CancelLeavingAsync("n4", isAlive: true, Token));
 
         Assert.Equal(70, node.Placement.Settings.Of("n4").Weight);
         Assert.False(node.IsLeaving("n4"));
+    }
+
+    [Fact, Long]
+    public async Task Unresponsive_member_gets_its_weight_back_and_stays_marked()
+    {
+        await using var cluster = await TestPlacement.StartAsync(4, 4);
+        var node = cluster[1].Node;
+        await node.PrepareLeavingAsync("n4", isAlive: true, Token);
+        cluster[4].IsAway = true;
+
+        // The first call may only join a poll that has begun earlier.
+        await node.Placement.PollMembersAsync(TimeSpan.MaxValue, Token);
+        await node.Placement.PollMembersAsync(TimeSpan.MaxValue, Token);
+
+        Assert.True(await node.CancelLeavingAsync("n4", isAlive: false, Token));
+
+        Assert.Equal((100, true), (node.Placement.Settings.Of("n4").Weight, node.IsLeaving("n4")));
+        cluster[4].IsAway = false;
+        await Eventually.HoldsAsync("the mark is cleared", () => !node.IsLeaving("n4"));
+    }
+
+    [Fact, Long]
+    public async Task Former_weight_is_not_stored_during_an_upgrade()
+    {
+        await using var cluster = await TestPlacement.StartAsync(4, 4);
+        cluster.StateVersion = 8;
+
+        await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token);
+
+        Assert.Null(await cluster[1].Node.CancelLeavingAsync("n4", isAlive: true, Token));
     }
 
     [Fact]

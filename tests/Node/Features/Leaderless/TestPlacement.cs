@@ -22,7 +22,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
 
     public bool IsLeader { get; set; } = true;
 
-    public int StateVersion => EntryCodec.Format;
+    public int StateVersion { get; set; } = EntryCodec.Format;
 
     /// <summary>Nodes that apply nothing any more.</summary>
     public IReadOnlyList<TestHolder> Lagging { get; set; } = [];

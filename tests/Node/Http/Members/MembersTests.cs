@@ -126,7 +126,7 @@ public sealed class MembersTests
         Assert.Equal(
             [
                 new MemberChange.Add(member, Promotion.Auto) { IsVoteExpected = true },
-                new MemberChange.Add(member, Promotion.Never),
+                new MemberChange.Add(member, Promotion.Never) { IsPromotionAmbiguous = true },
             ],
             asked
         );
@@ -153,7 +153,7 @@ public sealed class MembersTests
 
         var added = await follower.SendAsync("POST", "/v1/members", New.Replace("}", end), header);
 
-        Assert.Equal((isStated, isStated), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
+        Assert.Equal((isStated, end != "}"), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
         Assert.Equal(!isStated && header == "Accept: */*", asked.IsVoteExpected);
     }
 

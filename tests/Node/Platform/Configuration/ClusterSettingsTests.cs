@@ -10,13 +10,15 @@ public sealed class ClusterSettingsTests
     [InlineData("--strict-homes", "strict-homes on", true)]
     [InlineData(
         "--profile production",
-        "strict-removal on;strict-homes on;strict-takeover on;strict-revocation on;max-write-work 5000;"
+        "strict-removal on;strict-addresses on;"
+            + "strict-homes on;strict-takeover on;strict-revocation on;max-write-work 5000;"
             + "protect-columns on;unique-ids on",
         true
     )]
     [InlineData(
         "--strict-homes=false --profile production --max-write-work 0",
-        "strict-removal on;strict-takeover on;strict-revocation on;protect-columns on;unique-ids on",
+        "strict-removal on;strict-addresses on;"
+            + "strict-takeover on;strict-revocation on;protect-columns on;unique-ids on",
         true
     )]
     [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]

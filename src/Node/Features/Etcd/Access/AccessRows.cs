@@ -14,8 +14,6 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Rejection = null)
 {
     public static implicit operator RowEdit(EtcdStatus rejection) => new(null, Rejection: rejection);
-
-    public static RowEdit Of(TokenRow token) => new(token.ToJson(), token.Format);
 }
 
 /// <summary>Reads and edits the system rows that store users and roles, for etcd's Auth service.</summary>

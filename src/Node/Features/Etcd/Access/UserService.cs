@@ -21,7 +21,8 @@ internal sealed class UserService(
     Authenticator? authenticator,
     Passwords passwords,
     EtcdHeaders headers,
-    AccessRows rows
+    AccessRows rows,
+    Func<int> stateVersion
 )
 {
     private static readonly EtcdStatus _setByOption = new(
@@ -174,7 +175,7 @@ internal sealed class UserService(
     private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
         EtcdRejections.OfAny(call.Caller?.RequireNoLaterExpiry(user));
 
-    private static RowEdit Store(EtcdCall call, TokenRow user) => CheckLifetime(call, user) ?? RowEdit.Of(user);
+    private RowEdit Store(EtcdCall call, TokenRow user) => CheckLifetime(call, user) ?? EditOf(user);
 
     // Lists a user's defined roles and its built-in one.
     private static IEnumerable<string> RolesOf(TokenRow user, IRowReader view)
@@ -193,7 +194,7 @@ internal sealed class UserService(
         return roles.Distinct().Order(StringComparer.Ordinal);
     }
 
-    private static RowEdit Grant(TokenRow user, string role, IRowReader view)
+    private RowEdit Grant(TokenRow user, string role, IRowReader view)
     {
         if (RoleRow.Find(view, role) is { } defined)
         {
@@ -207,7 +208,7 @@ internal sealed class UserService(
                     $"raftcluster: a user may have at most {RoleGrant.MaxPerToken} roles, and the token of a site or "
                         + "replica may have none"
                 )
-                : RowEdit.Of(user with { Roles = roles });
+                : EditOf(user with { Roles = roles });
         }
 
         // No defined role has that name, so it must be a built-in one.
@@ -234,10 +235,16 @@ internal sealed class UserService(
         }
 
         // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
-        return RowEdit.Of(user with { Right = right > user.Right ? right : user.Right, IsRoleImplicit = false });
+        return EditOf(user with { Right = right > user.Right ? right : user.Right, IsRoleImplicit = false });
     }
 
-    private static RowEdit Revoke(TokenRow user, string role)
+    private RowEdit EditOf(TokenRow user)
+    {
+        var stored = user.StorableAt(stateVersion());
+        return new RowEdit(stored.ToJson(), stored.Format);
+    }
+
+    private RowEdit Revoke(TokenRow user, string role)
     {
         // One name may mean both a defined role and the built-in one. The user loses both.
         var rest = user with
@@ -248,10 +255,10 @@ internal sealed class UserService(
         {
             // The user falls back to the lowest role. Its limit to some keys (On) stays, or the next built-in role that
             // it is granted would apply to all rows.
-            return RowEdit.Of(rest with { Right = Right.Monitor, IsRoleImplicit = true });
+            return EditOf(rest with { Right = Right.Monitor, IsRoleImplicit = true });
         }
 
-        return rest.Roles.Length < user.Roles.Length ? RowEdit.Of(rest) : EtcdStatus.RoleNotGranted;
+        return rest.Roles.Length < user.Roles.Length ? EditOf(rest) : EtcdStatus.RoleNotGranted;
     }
 
     /// <summary>Edits an existing token, and drops its grants of roles that were deleted.</summary>

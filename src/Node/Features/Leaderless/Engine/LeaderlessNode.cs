@@ -235,8 +235,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         _leaving.PrepareAsync(node, isAlive, cancellation);
 
-    public Task<bool> CancelLeavingAsync(string node, CancellationToken cancellation) =>
-        _leaving.CancelAsync(node, cancellation);
+    public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
+        _leaving.CancelAsync(node, isAlive, cancellation);
 
     /// <summary>Whether a member has begun to transfer its partitions for its removal.</summary>
     public bool IsLeaving(string node) => _leaving.IsLeaving(node);

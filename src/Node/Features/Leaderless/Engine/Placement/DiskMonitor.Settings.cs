@@ -44,6 +44,7 @@ internal sealed partial class DiskMonitor
             Disk = reported.Id,
             Zone = before.Zone ?? reported.Zone,
             Weight = before.Weight ?? reported.Weight,
+            IsLeaving = before.IsLeaving && (before.Weight == 0 || SilenceOf(node) >= ResponseTimeout),
             IsFull = storesIsFull && MoveLimits.IsFull(new Disk(node, reported.Id)),
         };
     }
@@ -56,7 +57,7 @@ internal sealed partial class DiskMonitor
     /// removal set <c>IsLeaving</c> and the weight 0, and those must not apply to the new member.
     /// </summary>
     private static bool HasRejoined(MemberPlacement stored, DiskReply reported) =>
-        stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != Disk.UnknownId;
+        stored is { IsLeaving: true, Weight: 0 } && stored.Disk != reported.Id && stored.Disk != Disk.UnknownId;
 
     /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
     public List<Candidate> Candidates(PlacementSettings settings) =>

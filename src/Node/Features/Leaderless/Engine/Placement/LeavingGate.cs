@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -79,17 +80,22 @@ internal sealed class LeavingGate(
     }
 
     /// <inheritdoc cref="IReplicaHandler.CancelLeavingAsync"/>
-    public async Task<bool> CancelAsync(string node, CancellationToken cancellation)
+    public async Task<bool?> CancelAsync(string node, bool isAlive, CancellationToken cancellation)
     {
+        if (services.Layouts.Settings.Of(node) is { IsLeaving: true, FormerWeight: null })
+        {
+            return null;
+        }
+
         var proposal = await services.Layouts.Rows.ChangeSettingsAsync(
             settings =>
                 settings.Of(node) is { IsLeaving: true, FormerWeight: { } weight } member
-                    ? settings.With(node, member with { Weight = weight, IsLeaving = false })
+                    ? settings.With(node, member with { Weight = weight, IsLeaving = !isAlive })
                     : settings,
             cancellation
         );
         wakeMaintenance();
-        return proposal is not null && PlacementRows.IsDone(proposal);
+        return proposal is null || PlacementRows.IsDone(proposal);
     }
 
     /// <summary>
@@ -150,7 +156,7 @@ internal sealed class LeavingGate(
     /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
     /// </summary>
     private PlacementSettings MarkLeaving(PlacementSettings settings, string node) =>
-        !settings.Of(node).IsLeaving
+        settings.Of(node) is not { IsLeaving: true, Weight: 0 }
         && services.Gossip.MemberNames.Any(other => other != node && settings.CandidateOf(other).Weight > 0)
             ? settings.With(
                 node,
@@ -158,7 +164,7 @@ internal sealed class LeavingGate(
                 {
                     Weight = 0,
                     IsLeaving = true,
-                    FormerWeight = diskMonitor.WithReports(settings).CandidateOf(node).Weight,
+                    FormerWeight = Writable.At(services.Layouts.Rows.StateVersion).FormerWeights ? diskMonitor.WithReports(settings).CandidateOf(node).Weight : null,
                 }
             )
             : settings;

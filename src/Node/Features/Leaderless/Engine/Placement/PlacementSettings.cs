@@ -13,7 +13,10 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// <param name="Weight">
 /// Its relative share of the partitions. Null until the member or an operator specifies it.
 /// </param>
-/// <param name="IsLeaving">Whether its weight was set to 0 because it is being removed.</param>
+/// <param name="IsLeaving">
+/// Whether its weight was set to 0 because it is being removed. With a weight above 0, that removal was cancelled, and
+/// the member has not responded since.
+/// </param>
 internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
 {
     public const int DefaultWeight = 100;
@@ -23,7 +26,7 @@ internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int?
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
     public bool IsFull { get; init; }
 
-    /// <summary>The weight that a leaving member had; null if a leader of an earlier release wrote the row.</summary>
+    /// <summary>The weight that a leaving member had; null if its removal began below state version 9.</summary>
     public int? FormerWeight { get; init; }
 }
 
