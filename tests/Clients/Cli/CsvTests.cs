@@ -171,10 +171,10 @@ public sealed class CsvTests : IAsyncLifetime
             Assert.Equal(201, (await _node.SendAsync("PUT", $"/v1/tables/a/rows/{key}", row)).Status);
         }
 
-        var csv = (await RunAsync($"row list a --csv {guard}")).Out;
+        var csv = (await RunAsync($"row list a --csv {guard}")).ExactOut;
         await RunAsync($"import {FileOf(csv)} --table b {guard}");
 
-        Assert.StartsWith(header, csv, StringComparison.Ordinal);
+        Assert.StartsWith(header, csv.ReplaceLineEndings("\n"), StringComparison.Ordinal);
         Assert.DoesNotMatch("(^|\n|,)\"? *[=+@]", csv);
         Assert.Equal(await RowsAsync("a"), await RowsAsync("b"));
     }

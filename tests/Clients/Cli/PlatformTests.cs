@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using System.Security.AccessControl;
+using System.Security.Principal;
 using RaftCluster.Cli;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Core.Auditing;
@@ -121,21 +123,44 @@ public sealed class PlatformTests : IDisposable
         );
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Data_directory_loses_its_rights_for_everyone(bool areInherited)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            Assert.Skip(OnlyWindows);
+            return;
+        }
+
+        Assert.SkipWhen(areInherited && Needs.IsWine, "Wine can't end the inheritance of an existing directory");
+        var parent = new DirectorySecurity();
+        using var user = WindowsIdentity.GetCurrent();
+        parent.SetSecurityDescriptorSddlForm($"D:P(A;OICI;FA;;;{user.User})", AccessControlSections.Access);
+        var path = parent.CreateDirectory(Data).CreateSubdirectory("n1").FullName;
+        OtherUsers.Admit(areInherited ? Data : path);
+        Assert.True(OtherUsers.HaveAccess(path));
+
+        Assert.Null(DataFolder.Open(path, out var data));
+        data!.Dispose();
+
+        Assert.False(OtherUsers.HaveAccess(path));
+    }
+
     [Fact]
-    public async Task Data_backups_and_audit_log_do_not_inherit_rights_for_everyone()
+    public async Task Backup_and_audit_log_do_not_inherit_rights_for_everyone()
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), OnlyWindows);
         OtherUsers.Admit(_folder.Path);
 
-        Assert.Null(DataFolder.Open(Data, out var data));
-        data!.Dispose();
         await SaveAsync();
         using var audit = new AuditFile(_folder.Sub("audit"), maxSize: 4);
         audit.Write("{}\n"u8);
         audit.Write("{}\n"u8);
 
         Assert.True(OtherUsers.HaveAccess(_folder.Path));
-        Assert.DoesNotContain([Data, Backup, audit.Path, audit.Path + ".1"], OtherUsers.HaveAccess);
+        Assert.DoesNotContain([Backup, audit.Path, audit.Path + ".1"], OtherUsers.HaveAccess);
     }
 
     [Fact]

@@ -59,8 +59,9 @@ public sealed class SlipTests : IAsyncLifetime
     public async Task Guard_or_limit_that_likely_means_no_row_is_warned_of(string line, string? said)
     {
         _ = await _node.SendAsync("PUT", "/v1/tables/orders", "{}");
+        var command = OperatingSystem.IsWindows() ? "cmd /c exit 0" : "true";
 
-        var (code, _, error) = await RunAsync(line);
+        var (code, _, error) = await RunAsync(line.Replace("true", command, StringComparison.Ordinal));
 
         // This node requires no token, which is a warning of its own.
         var warnings = error

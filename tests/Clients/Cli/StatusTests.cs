@@ -212,7 +212,7 @@ public sealed class StatusTests
 
         _ = await prompt.RunAsync("status");
 
-        Assert.Contains($"state version {version} of 9: {expected}", prompt.Out.Split(Environment.NewLine));
+        Assert.Contains($"state version {version} of 9: {expected}", prompt.Lines);
     }
 
     [Fact]

@@ -305,6 +305,8 @@ public sealed class GatherTests : IDisposable
             {
                 Endpoints = [node.Self.Url],
                 FollowLeader = false,
+                Patience = Eventually.Limit,
+                SilenceTimeout = Timeout.InfiniteTimeSpan,
                 GatherWrites = true,
             }
         );

@@ -106,7 +106,8 @@ public sealed class CompactionDebtTests : IDisposable
 
     private void AssertHasYielded()
     {
-        Assert.InRange(Math.Max(_mostFiles, Files), 1, CompactionDebt.FilesToDelay - 1);
+        // Where flushes are slow, full memtables cause each pause before level 0 has any file.
+        Assert.InRange(Math.Max(_mostFiles, Files), 0, CompactionDebt.FilesToDelay - 1);
         Assert.NotEqual(0, _pauses);
     }
 

@@ -47,6 +47,9 @@ internal sealed partial class Prompt
 
     internal string Out => _out;
 
+    /// <summary><see cref="Out"/> with the line ends as they were written.</summary>
+    internal string ExactOut { get; private set; } = "";
+
     internal string Error => _error;
 
     /// <summary>The lines of <see cref="Out"/> as a terminal shows them, without colours.</summary>
@@ -88,7 +91,8 @@ internal sealed partial class Prompt
         };
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Stop, TestContext.Current.CancellationToken);
         var code = await Raftctl.RunAsync(args, terminal, stop.Token);
-        (_out, _error) = (WithLineFeeds(text) + Encoding.UTF8.GetString(bytes.ToArray()), WithLineFeeds(error));
+        var written = Encoding.UTF8.GetString(bytes.ToArray());
+        (_out, _error, ExactOut) = (WithLineFeeds(text) + written, WithLineFeeds(error), $"{text}{written}");
         return code;
     }
 }

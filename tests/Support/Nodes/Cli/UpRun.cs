@@ -17,7 +17,7 @@ internal sealed class UpRun : IAsyncDisposable
 
     internal static UpRun Start(params string[] args)
     {
-        var start = Raftctl(["up", "--json", .. args]);
+        var start = Raftctl(["up", "--json", "--timeout", "170s", .. args]);
         start.RedirectStandardOutput = true;
         start.RedirectStandardError = true;
         return new UpRun(Process.Start(start)!);
@@ -43,7 +43,11 @@ internal sealed class UpRun : IAsyncDisposable
     internal async Task<Ready> ReadyAsync()
     {
         var line = await NextAsync();
-        Assert.Equal("ready", line.GetProperty("event").GetString());
+        if (line.GetProperty("event").GetString() != "ready")
+        {
+            Assert.Fail($"{line}: {await ErrorAsync()}");
+        }
+
         var nodes = line.GetProperty("nodes")
             .EnumerateArray()
             .Select(node => new Node(
@@ -108,6 +112,12 @@ internal sealed class UpRun : IAsyncDisposable
         {
             // What a failed test leaves must not outlive it.
             node.Kill();
+            if (OperatingSystem.IsWindows())
+            {
+                // Its files can't be deleted before it has exited.
+                await node.WaitForExitAsync().WaitAsync(_hang);
+            }
+
             node.Dispose();
         }
 

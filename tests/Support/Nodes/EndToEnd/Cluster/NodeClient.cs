@@ -6,29 +6,12 @@ namespace RaftCluster.Tests.EndToEnd.Cluster;
 /// Speaks plain HTTP with one node. Never retries, never follows, never remembers: a fault of the product must not be
 /// hidden by the one who looks for it.
 /// </summary>
-internal sealed class NodeClient : IDisposable
+internal sealed class NodeClient(Uri url) : IDisposable
 {
     /// <summary>Above the longest <c>--wait</c>, so only a node that hangs reaches it.</summary>
     public static readonly TimeSpan Hang = TimeSpan.FromMinutes(11);
 
-    private readonly HttpClient _http;
-
-    public NodeClient(Uri url)
-    {
-        _http = new HttpClient(
-            new SocketsHttpHandler
-            {
-                AllowAutoRedirect = false,
-                UseCookies = false,
-                UseProxy = false,
-                ConnectTimeout = TimeSpan.FromSeconds(60),
-            }
-        )
-        {
-            BaseAddress = url,
-            Timeout = Hang,
-        };
-    }
+    private HttpClient _http = Connect(url);
 
     /// <summary>Writes a row.</summary>
     public Task<Answer> PutAsync(string key, string value, params (string Name, string Value)[] headers) =>
@@ -84,16 +67,39 @@ internal sealed class NodeClient : IDisposable
         );
     }
 
+    /// <summary>Closes all connections. Requests in flight fail with an unknown outcome.</summary>
+    public void Disconnect() => Interlocked.Exchange(ref _http, Connect(url)).Dispose();
+
     public void Dispose() => _http.Dispose();
 
     /// <summary>The path of a row.</summary>
     public static string Row(string key) => $"/v1/kv/{Uri.EscapeDataString(key)}";
 
+    private static HttpClient Connect(Uri url) =>
+        new(
+            new SocketsHttpHandler
+            {
+                AllowAutoRedirect = false,
+                UseCookies = false,
+                UseProxy = false,
+                ConnectTimeout = TimeSpan.FromSeconds(60),
+            }
+        )
+        {
+            BaseAddress = url,
+            Timeout = Hang,
+        };
+
     private async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request)
     {
+        var http = _http;
         try
         {
-            return await _http.SendAsync(request, TestContext.Current.CancellationToken);
+            return await http.SendAsync(request, TestContext.Current.CancellationToken);
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException && http != _http)
+        {
+            throw new HttpRequestException(HttpRequestError.ResponseEnded, "disconnected", ended);
         }
         catch (SocketException broken)
         {

@@ -160,6 +160,12 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
             Assert.Fail($"{Id} did not end within {StopBound.TotalSeconds} s");
         }
 
+        if (Needs.IsWine)
+        {
+            // Wine's server sometimes keeps a connection of a killed process open.
+            Client.Disconnect();
+        }
+
         Running.TryRemove(ending, out _);
         _log.Mark($"ended with exit code {ending.ExitCode}");
         return ending.ExitCode;
