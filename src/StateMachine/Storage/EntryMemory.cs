@@ -145,7 +145,8 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
 
     private StoreFile CreateUnlinkedFile()
     {
-        var file = new StoreFile(folder, "entry.spill", FileMode.Create);
+        // Some file systems of Windows keep the name until the file is closed, so it must not be used again.
+        var file = new StoreFile(folder, $"entry-{Guid.NewGuid():n}.spill", FileMode.CreateNew);
         // Unlink the file at once. It stays usable while it is open, and a crash leaves nothing behind.
         file.Delete();
         return file;

@@ -23,7 +23,15 @@ internal static class StorageFailure
 
     /// <summary>Classifies an error of a file in the store's folder that RocksDB does not manage.</summary>
     public static StorageException FromFile(string folder, Exception failure) =>
-        new(folder, FaultOf(failure.Message), failure.Message, failure);
+        new(
+            folder,
+            IsFullOnWindows(failure) ? StorageFault.DiskFull : FaultOf(failure.Message),
+            failure.Message,
+            failure
+        );
+
+    // ERROR_HANDLE_DISK_FULL and ERROR_DISK_FULL.
+    private static bool IsFullOnWindows(Exception failure) => (uint)failure.HResult is 0x80070027 or 0x80070070;
 
     private static StorageFault FaultOf(string message)
     {
@@ -35,6 +43,7 @@ internal static class StorageFailure
         if (
             message.Contains("lock hold by", StringComparison.OrdinalIgnoreCase)
             || message.Contains("While lock file", StringComparison.OrdinalIgnoreCase)
+            || message.StartsWith("IO error: Failed to create lock file", StringComparison.Ordinal)
         )
         {
             return StorageFault.Locked;

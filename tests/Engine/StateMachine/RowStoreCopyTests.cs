@@ -142,13 +142,14 @@ public sealed class RowStoreCopyTests : IDisposable
     [Fact]
     public void A_copy_that_fails_in_the_middle_leaves_nothing_and_the_store_goes_on()
     {
+        Needs.UnlinkOfOpenFiles();
         using var store = Open("store");
         store.Do(Put("a"));
         store.Flush();
         // A file that is open but has no name any more can't be linked.
         File.Delete(Directory.GetFiles(_folder.Sub("store"), "*.sst").Order().Last());
         Assert.Equal(StorageFault.Corrupt, Assert.Throws<StorageException>(() => store.Checkpoint(Copy)).Fault);
-        Refused(store, _folder.Sub(new string('x', 256)), "too long");
+        Refused(store, _folder.Sub(new string('x', 256)), OperatingSystem.IsWindows() ? "xxx" : "too long");
         Assert.Equal(["store"], Directory.GetFileSystemEntries(_folder.Path).Select(Path.GetFileName));
         store.Do(Put("a", "2"));
         store.Flush();
@@ -158,6 +159,7 @@ public sealed class RowStoreCopyTests : IDisposable
     [Fact]
     public void A_copy_that_finds_the_stores_own_disk_failed_says_so_ever_after()
     {
+        Needs.Unix("a way to delete an open store");
         var store = Open("store");
         store.Do(Put("a"));
         Directory.Delete(_folder.Sub("store"), recursive: true);
@@ -192,6 +194,7 @@ public sealed class RowStoreCopyTests : IDisposable
     [Fact]
     public void Checkpoint_that_stands_before_the_applied_entry_is_corruption()
     {
+        Needs.UnlinkOfOpenFiles();
         using var store = Open("store");
         store.Do(Put("a"));
         store.Flush();

@@ -81,6 +81,7 @@ public sealed class RowStoreRefusalTests : IDisposable
     [Fact]
     public void After_a_failed_write_to_disk_nothing_goes_on()
     {
+        Needs.Unix("a way to delete an open store");
         var store = RowStore.Open(Store);
         store.Do(Put("a"));
         // The folder vanishes under it: the next file can't be made.

@@ -18,9 +18,9 @@ public sealed class FeedLimitsTests
     [Fact]
     public async Task Below_the_oldest_revision_it_is_gone()
     {
+        using var copy = new TemporaryFolder();
         await using var node = await TestNode.LeaderAsync();
-        using var copy = CopyOf(node, floor: 3, Put("a", "1"), Put("a", "2"), Put("a", "3"), Put("a", "4"));
-        node.Consensus.SwitchTo(copy.Sub("rows"));
+        SwitchToCopy(node, copy, floor: 3, Put("a", "1"), Put("a", "2"), Put("a", "3"), Put("a", "4"));
 
         foreach (
             var (query, header, field) in new[]
@@ -70,6 +70,7 @@ public sealed class FeedLimitsTests
     [InlineData(true)]
     public async Task Feed_over_a_switched_store_goes_on_without_a_gap_or_ends_at_one(bool gap)
     {
+        using var copy = new TemporaryFolder();
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "1");
         using var all = await FeedReader.OpenAsync(node.Http, "?from=1");
@@ -77,8 +78,7 @@ public sealed class FeedLimitsTests
         Assert.Equal("1: insert kv/a ->1", (await all.NextChangeAsync())!.ToString());
         await all.ProgressAsync(1);
         await some.ProgressAsync(1);
-        using var copy = CopyOf(node, gap ? 4 : 0, Put("a", "1"), Put("a", "2"), Put("b", "3"), Put("a", "4"));
-        node.Consensus.SwitchTo(copy.Sub("rows"));
+        SwitchToCopy(node, copy, gap ? 4 : 0, Put("a", "1"), Put("a", "2"), Put("b", "3"), Put("a", "4"));
 
         if (gap)
         {
@@ -245,9 +245,8 @@ public sealed class FeedLimitsTests
     }
 
     /// <summary>A copy of a store that did these commands, one an entry, and dropped what is below a floor.</summary>
-    private static TemporaryFolder CopyOf(TestNode node, long floor, params Command[] commands)
+    private static void SwitchToCopy(TestNode node, TemporaryFolder folder, long floor, params Command[] commands)
     {
-        var folder = new TemporaryFolder();
         using (var store = RowStore.Open(folder.Sub("rows")))
         {
             foreach (var command in commands)
@@ -259,7 +258,7 @@ public sealed class FeedLimitsTests
         var record = new byte[MetaRecords.FloorLength];
         MetaRecords.WriteFloor(record, floor);
         StoreFiles.Rewrite(folder.Sub("rows"), MetaRecords.FloorKey, record);
-        return folder;
+        node.Consensus.SwitchTo(folder.Sub("rows"));
     }
 
     private static async Task WriteMuchAsync(TestNode node)

@@ -16,6 +16,9 @@ internal static class Needs
 
     public static void NoWine(string feature) => Assert.SkipWhen(IsWine, $"Wine lacks {feature}");
 
+    /// <summary>Wine removes a name only when the file is closed, even if it is open through another link.</summary>
+    public static void UnlinkOfOpenFiles() => NoWine("the removal of names of open files");
+
     public static void Ecdsa() => NoWine("ECDSA keys");
 
     /// <summary>The cipher of encrypted backups, which Wine and Windows 10 lack.</summary>

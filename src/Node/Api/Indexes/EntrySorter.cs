@@ -115,8 +115,8 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
     {
         if (_file is null)
         {
-            var path = Path.Combine(folder, "index-sort.tmp");
-            _file = new FileStream(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Delete, FileBufferBytes);
+            var path = Path.Combine(folder, $"index-sort-{Guid.NewGuid():n}.tmp");
+            _file = new FileStream(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete, FileBufferBytes);
             DirectoryEntries.Delete(path);
         }
 

@@ -32,6 +32,7 @@ public sealed class SnapshotTests
     [Fact]
     public async Task Leader_keeps_no_copy_that_a_follower_has_no_room_for()
     {
+        Needs.UnlinkOfOpenFiles();
         var measures = new ConsensusMeasures();
         await using var cluster = await StartAsync(3, one => Often(one) with { Measures = measures });
         var leader = await cluster.LeaderAsync(Cancellation);

@@ -153,6 +153,7 @@ public sealed class IssuerTests : SignInFixture
     [Fact]
     public async Task Row_is_stored_as_it_always_was()
     {
+        Needs.Ecdsa();
         await DefineAsync($"{{'issuer':'i','keysUrl':'{Provider.Url}/jwks'}}");
         var key = TestKey.Json(Key.Jwk());
         var expected =

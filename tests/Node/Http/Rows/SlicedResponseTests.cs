@@ -235,6 +235,7 @@ public sealed class SlicedResponseTests
     [Fact]
     public async Task Conflicts_that_defaults_make_long_come_in_several_pages()
     {
+        Needs.NoWine("sends of over 1024 buffers, which a response of over 4 MiB needs");
         await using var node = await TestNode.LeaderAsync();
         await PutConflictsAsync(node, 60);
         var added = $$""",{"name":"a","type":"string","default":"{{new string('v', 50_000)}}"}""";

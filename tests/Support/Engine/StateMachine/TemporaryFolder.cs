@@ -7,5 +7,16 @@ internal sealed class TemporaryFolder : IDisposable
 
     public string Sub(string name) => System.IO.Path.Combine(Path, name);
 
-    public void Dispose() => Directory.Delete(Path, recursive: true);
+    public void Dispose()
+    {
+        const int notEmpty = 145;
+        try
+        {
+            Directory.Delete(Path, recursive: true);
+        }
+        catch (IOException failed) when (Needs.IsWine && (failed.HResult & 0xFFFF) == notEmpty)
+        {
+            // Wine keeps the name of a deleted spill file until the garbage collector closes it.
+        }
+    }
 }

@@ -455,6 +455,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
     [Fact]
     public async Task Golden_encrypted_backup_and_segments_are_restored()
     {
+        Needs.ChaCha20();
         var archive = GoldenArchive();
         var verified = await RunAsync(
             "verify",

@@ -24,7 +24,8 @@ public sealed class SortedRecordsTests
                     }
 
                     sorted.Complete();
-                    Assert.Empty(Directory.GetFileSystemEntries(folder.Path));
+                    // Wine keeps the name of a deleted file until it is closed.
+                    Assert.True(Needs.IsWine || Directory.GetFileSystemEntries(folder.Path).Length == 0);
                     var expected = records
                         .OrderBy(record => record.Item1)
                         .Select(record => (record.Item1, record.Item2));
