@@ -1,3 +1,4 @@
+using RaftCluster.Bench.Report;
 using RaftCluster.Bench.Servers;
 using RaftCluster.Bench.Wire;
 
@@ -15,7 +16,7 @@ namespace RaftCluster.Bench.Cost;
 internal sealed class CostRun(string program, string etcd, string folder, int rows, double scale)
 {
     private static readonly TimeSpan _reading = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan _idling = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _idleSample = TimeSpan.FromSeconds(3);
 
     /// <summary>Whether this product's requests show a token. Those of etcd never do.</summary>
     public bool UsesToken { get; init; }
@@ -100,14 +101,18 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
         Console.WriteLine();
         Console.WriteLine("| After all of that | RaftCluster | etcd |");
         Console.WriteLine("|---|--:|--:|");
-        var (own, other, idling) = (ours.Used, theirs.Used, _idling * scale);
-        await Task.Delay(idling, stop);
-        double PerSecond(double used) => used * 1000 / idling.TotalSeconds;
-        Print(
-            "idle cluster, ms of processor time a second",
-            PerSecond(ours.Used - own),
-            PerSecond(theirs.Used - other)
-        );
+
+        // The median leaves out a compaction that starts some seconds after the last write.
+        var (own, other) = (new double[7], new double[7]);
+        for (var sample = 0; sample < own.Length; sample++)
+        {
+            var (ownBefore, otherBefore) = (ours.Used, theirs.Used);
+            await Task.Delay(_idleSample, stop);
+            (own[sample], other[sample]) = (ours.Used - ownBefore, theirs.Used - otherBefore);
+        }
+
+        static double PerSecond(double[] used) => Statistics.Median(used) * 1000 / _idleSample.TotalSeconds;
+        Print("idle cluster, ms of processor time a second", PerSecond(own), PerSecond(other));
         Print("memory of the largest node, MiB", ours.Resident(), theirs.Resident());
         Print("disk of a node, MiB", DiskOf(ours), DiskOf(theirs));
         Print("restart of all nodes after a kill, s", await ours.RestartAsync(stop), await theirs.RestartAsync(stop));
