@@ -60,12 +60,8 @@ public sealed class WriteWork
         var decoded = Decode(transaction, rows);
         var isOfOneRow =
             decoded is
-            {
-                If: [] or [{ End: null }],
-                Then: [not (Operation.DeleteRange or Operation.Range or Operation.Choose)],
-                Else: [] or [Operation.Get]
-            };
-        return !isOfOneRow && Of(decoded, rows, max) > max;
+            { Then: [not (Operation.DeleteRange or Operation.Range or Operation.Choose)], Else: [] or [Operation.Get] };
+        return !(isOfOneRow && AreOfOneRow(decoded.If)) && Of(decoded, rows, max) > max;
     }
 
     /// <summary>Whether an encoded transaction adds rows to a lease whose end would then exceed a limit.</summary>
@@ -75,6 +71,18 @@ public sealed class WriteWork
         var budget = max * _memoryOfLeasedRow / 2;
         return KeyMemoryEstimate.MemoryOfLeases(Decode(transaction, rows), rows, leases, budget) > budget;
     }
+
+    /// <summary>Whether a first condition on a row is followed only by one on each of some of its columns.</summary>
+    private static bool AreOfOneRow(ImmutableArray<Condition> conditions) =>
+        conditions switch
+        {
+            [] or [{ End: null }] => true,
+            [{ End: null } first, .. var rest] => first.Table == rest[0].Table
+                && first.Key.Span.SequenceEqual(rest[0].Key.Span)
+                && ConditionEvaluation.CountColumnsOfOneRow(rest.AsSpan()) == rest.Length
+                && rest.DistinctBy(static each => each.Column).Count() == rest.Length,
+            _ => false,
+        };
 
     private static long Of(Transaction transaction, IRowReader rows, long max)
     {

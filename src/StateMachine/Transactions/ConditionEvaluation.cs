@@ -15,16 +15,39 @@ internal static class ConditionEvaluation
     /// <param name="ranges">Evaluates the conditions on ranges together; null to scan for each.</param>
     public static bool AreTrue(ImmutableArray<Condition> conditions, IRowLookup rows, RangeConditions? ranges)
     {
-        foreach (var condition in conditions)
+        for (var rest = conditions.AsSpan(); rest is [var first, ..]; )
         {
-            var holds = ranges is null || condition.End is null ? IsTrue(condition, rows) : ranges.IsTrue(condition);
+            var columns = CountColumnsOfOneRow(rest);
+            var holds =
+                columns > 1 ? HasColumns(rest[..columns], rows.Find(first.Table, first.Key.Span))
+                : ranges is null || first.End is null ? IsTrue(first, rows)
+                : ranges.IsTrue(first);
             if (!holds)
             {
                 return false;
             }
+
+            rest = rest[Math.Max(1, columns)..];
         }
 
         return true;
+    }
+
+    /// <summary>How many leading conditions compare columns of the same row, which is then parsed only once.</summary>
+    public static int CountColumnsOfOneRow(ReadOnlySpan<Condition> conditions)
+    {
+        var count = 0;
+        while (
+            count < conditions.Length
+            && conditions[count] is { End: null, Subject: ConditionSubject.Column or ConditionSubject.ColumnOr } next
+            && next.Table == conditions[0].Table
+            && next.Key.Span.SequenceEqual(conditions[0].Key.Span)
+        )
+        {
+            count++;
+        }
+
+        return count;
     }
 
     /// <summary>Whether one condition is true. It reads the row or the range that the condition names.</summary>
@@ -41,7 +64,7 @@ internal static class ConditionEvaluation
         {
             ConditionSubject.Value => HasValue(condition, rows.Find(table, key.Span)),
             ConditionSubject.Amount => HasAmount(condition, rows.Find(table, key.Span)),
-            ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, rows.Find(table, key.Span)),
+            ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumns([condition], rows.Find(table, key.Span)),
             _ => IsTrueOfMetadata(condition, rows.GetMetadata(table, key.Span)),
         };
     }
@@ -52,7 +75,7 @@ internal static class ConditionEvaluation
         {
             ConditionSubject.Value => HasValue(condition, row),
             ConditionSubject.Amount => HasAmount(condition, row),
-            ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, row),
+            ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumns([condition], row),
             _ => IsTrueOfMetadata(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)),
         };
 
@@ -140,13 +163,26 @@ internal static class ConditionEvaluation
             : condition.Comparison == Comparison.NotEqual;
     }
 
+    private static bool HasColumns(ReadOnlySpan<Condition> conditions, Row? row)
+    {
+        using var found = row is null ? null : UserJson.TryParse(row.Value);
+        foreach (var condition in conditions)
+        {
+            if (!HasColumn(condition, found))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     /// <summary>
     /// Compares a member of the row's JSON object. If the object lacks it, the condition's <c>Missing</c> value is
     /// used. If there is still no value, the element stays <c>default</c>, which compares as null.
     /// </summary>
-    private static bool HasColumn(Condition condition, Row? row)
+    private static bool HasColumn(Condition condition, JsonDocument? found)
     {
-        using var found = row is null ? null : UserJson.TryParse(row.Value);
         using var operand = UserJson.TryParse(condition.Operand);
         using var missing = condition.Missing.IsEmpty ? null : UserJson.TryParse(condition.Missing);
         var column = default(JsonElement);

@@ -25,6 +25,34 @@ public sealed class ProfileCommandTests
     }
 
     [Fact]
+    public async Task Ensure_brings_back_no_dropped_column_or_index()
+    {
+        await using var node = await TestNode.LeaderAsync(static options => options with { ProtectColumns = true });
+        node.Consensus.StateVersion = 9;
+        await node.DefineAsync();
+        Assert.Equal(200, await EnsureAsync("s"));
+
+        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/t/columns/u")).Status);
+        Assert.Equal(409, await EnsureAsync("s"));
+        Assert.Equal(409, await EnsureAsync("s", "?dry-run=true"));
+        Assert.InRange((await node.SendAsync("DELETE", "/v1/tables/t/indexes/i")).Status, 200, 204);
+        Assert.Equal(200, (await node.DefineAsync()).Status);
+        Assert.Equal(409, await EnsureAsync("s"));
+
+        Assert.Equal(200, await EnsureAsync("n"));
+        await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
+        await node.IndexAsync("i", unique: false, "s");
+        Assert.Equal(200, await EnsureAsync("s"));
+
+        async Task<int> EnsureAsync(string indexed, string query = "")
+        {
+            var body =
+                $$"""{"columns":[{{IndexedTable.Columns}}],"indexes":[{"name":"i","columns":["{{indexed}}"]}]}""";
+            return (await node.SendAsync("POST", $"/v1/tables/t/ensure{query}", body)).Status;
+        }
+    }
+
+    [Fact]
     public async Task Undo_splits_a_cycle_of_unique_values_beyond_max_write_work()
     {
         await using var node = await TestNode.LeaderAsync(static options => options with { MaxWriteWork = 5 });

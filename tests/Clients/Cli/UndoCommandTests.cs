@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftCluster.Cli;
 using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
+using StoredOperation = RaftCluster.StateMachine.Operation;
 
 namespace RaftCluster.Tests.Cli;
 
@@ -15,6 +16,8 @@ public sealed class UndoCommandTests
     [InlineData("--to-revision 1 --scratch here", "--scratch needs --archive")]
     [InlineData("--to-revision 5 --until-revision 4", "ends before it begins")]
     [InlineData("--to-revision 5 --until-time 2999-01-01T00:00:00Z", "--until-time is in the future")]
+    [InlineData("--to-revision 1 --keep-written", "--keep-written needs")]
+    [InlineData("--to-revision 1 --until-revision 2 --keep-written --overwrite", "excludes --overwrite")]
     public async Task Option_that_can_have_no_effect_is_refused(string options, string error)
     {
         var prompt = new Prompt { Endpoints = $"http://127.0.0.1:{FreePorts.Find(1)[0]}" };
@@ -402,6 +405,157 @@ public sealed class UndoCommandTests
 
             return node.Store.Applied.Revision;
         }
+    }
+
+    [Fact]
+    public async Task Repeated_wrong_value_is_reported_and_keep_written_leaves_it()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.FillAsync("k", 3, static _ => """{"n":5}""");
+        var before = node.Store.Applied.Revision;
+        await node.FillAsync("k", 3, static _ => """{"n":0}""");
+        await node.RowAsync("k0000", """{"n":0}""");
+        await node.RowAsync("k0001", """{"n":0,"s":"waived"}""");
+        var until = $"--until-revision {before + 1}";
+
+        var preview = await UndoAsync(node, before, ExitCodes.Ok, until);
+        var kept = await UndoAsync(node, before, ExitCodes.Ok, $"{until} --keep-written --yes");
+
+        Assert.Contains("2 of the rows to revert were written later", preview.Out, StringComparison.Ordinal);
+        Assert.Contains("k0001: n", kept.Out, StringComparison.Ordinal);
+        Assert.Equal("k0002", await node.KeysAsync("where=n:eq:5"));
+    }
+
+    [Theory, Long, InlineData("", ExitCodes.Ok, "ok"), InlineData(" --keep-written", ExitCodes.Rejected, "bad")]
+    public async Task Busy_row_beyond_max_write_work_is_reverted_unless_it_is_kept(string option, int code, string s)
+    {
+        await using var node = await TestNode.LeaderAsync(static options => options with { MaxWriteWork = 5000 });
+        await node.DefineAsync();
+        var text = new string('x', 1_000_000);
+        await node.RowAsync("a", $$"""{"s":"ok","b":true,"u":"{{text}}"}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", $$"""{"s":"bad","b":false,"u":"{{text}}"}""");
+        node.Consensus.BeforeProposal = async () =>
+        {
+            // A request would wait behind the undo's write in the throttle.
+            node.Consensus.BeforeProposal = null;
+            await TestSites.ProposeAsync(node, new StoredOperation.Add("t", "a"u8.ToArray(), "n", "1"u8.ToArray()));
+        };
+
+        await UndoAsync(node, before, code, $"--until-revision {before + 1} --timeout 2m --yes{option}");
+
+        Assert.Equal("a", await node.KeysAsync($"where=s:eq:{s}&where=n:eq:1"));
+    }
+
+    [Fact]
+    public async Task Concurrent_change_of_the_second_reverted_column_stays()
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"s":"ok","n":1}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", """{"s":"bad","n":2}""");
+        node.Consensus.BeforeProposal = () => PatchFirstAsync(node, "a", """{"n":3}""");
+
+        await UndoAsync(node, before, ExitCodes.Rejected, $"--until-revision {before + 1} --yes");
+
+        Assert.Equal("a", await node.KeysAsync("where=s:eq:bad&where=n:eq:3"));
+    }
+
+    [Theory, InlineData(9, false), InlineData(9, true), InlineData(8, false)]
+    public async Task Hidden_values_stay_or_their_loss_is_reported(int stateVersion, bool namesEnd)
+    {
+        const string Shown = """,{"name":"o","type":"any","nullable":true}""";
+        const string All = Shown + """,{"name":"h","type":"number"}""";
+        await using var node = await IndexedTable.StartAsync(All);
+        node.Consensus.StateVersion = stateVersion;
+        await node.IndexAsync("i", unique: true, "n");
+        await node.FillAsync("k", 3, static at => $$"""{"n":{{at}},"o":{"a":null},"h":7}""");
+        var (before, rows) = (node.Store.Applied.Revision, await RowsAsync(node));
+        await node.FillAsync("k", 3, static at => $$"""{"n":{{2 - at}},"o":{"b":1},"h":7}""");
+        await node.WriteAsync("PATCH", "/v1/tables/t/rows/k0000?ttl=1h");
+        await node.WriteAsync("PATCH", "/v1/tables/t/rows/k0001?ttl=1h");
+        var option = namesEnd ? $"--until-revision {node.Store.Applied.Revision}" : "--overwrite";
+        await node.DefineAsync(Shown);
+
+        var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"{option} --yes");
+
+        await node.DefineAsync(All);
+        Assert.Equal(stateVersion == 9, rows == await RowsAsync(node));
+        Assert.Equal(stateVersion < 9, prompt.Out.Contains("replacing 3 rows erases", StringComparison.Ordinal));
+        Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0000"))["Raft-Lease"]);
+        Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0001"))["Raft-Lease"]);
+    }
+
+    [Fact, Long]
+    public async Task Row_of_the_maximum_size_keeps_its_hidden_values()
+    {
+        const string Hidden = """,{"name":"h","type":"number","nullable":true}""";
+        await using var node = await IndexedTable.StartAsync(Hidden);
+        node.Consensus.StateVersion = 9;
+        await node.RowAsync("a", $$"""{"n":1,"s":"{{new string('x', (1 << 20) - 50)}}"}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", """{"h":7}""");
+        await node.DefineAsync();
+
+        await UndoAsync(node, before, ExitCodes.Ok, "--overwrite --timeout 2m --yes");
+
+        await node.DefineAsync(Hidden);
+        Assert.Equal("a", await node.KeysAsync("where=n:eq:1&where=h:eq:7"));
+    }
+
+    [Theory, InlineData("n", 1), InlineData("s", 1), InlineData("added", 2), InlineData("u", 0)]
+    public async Task Preview_names_old_rows_that_collide_in_a_later_index(string column, int collisions)
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"n":10,"s":"x"}""");
+        await node.RowAsync("b", """{"n":1.0e1,"s":"y"}""");
+        await node.RowAsync("c", """{"n":1,"s":"x"}""");
+        var before = node.Store.Applied.Revision;
+        await node.SendAsync("DELETE", "/v1/tables/t/rows?all=true");
+        await node.DefineAsync(""",{"name":"added","type":"number","default":1}""");
+        await node.IndexAsync("i", unique: true, column);
+
+        var preview = await UndoAsync(node, before, ExitCodes.Ok, "--json");
+        var run = await UndoAsync(node, before, collisions > 0 ? ExitCodes.Rejected : ExitCodes.Ok, "--yes");
+
+        var isListed = JsonElement.Parse(preview.Out).TryGetProperty("rejected", out var rejected);
+        Assert.Equal(collisions, isListed ? rejected.GetArrayLength() : 0);
+        Assert.Contains($"{3 - collisions} rows written", run.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Temporary_value_is_announced_and_named_if_it_stays()
+    {
+        await using var node = await TestNode.LeaderAsync(static options => options with { MaxWriteWork = 5 });
+        await node.DefineAsync();
+        await node.FillAsync("k", 3, static at => $$"""{"n":{{at}}}""");
+        var before = node.Store.Applied.Revision;
+        await node.FillAsync("k", 2, static at => $$"""{"n":{{1 - at}}}""");
+        await node.IndexAsync("i", unique: true, "n");
+        var vacated = node.Store.Applied.Revision + 1;
+        node.Consensus.BeforeProposal = async () =>
+        {
+            if (node.Store.Applied.Revision == vacated)
+            {
+                // One of the two values is free now.
+                await PatchFirstAsync(node, "k0002", """{"n":0}""");
+                await PatchFirstAsync(node, "k0002", """{"n":1}""");
+            }
+        };
+
+        var prompt = await UndoAsync(node, before, ExitCodes.Rejected);
+
+        Assert.Contains("Some get a temporary value", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("a temporary value into n", prompt.Out, StringComparison.Ordinal);
+        await UndoAsync(node, before, ExitCodes.Ok);
+        Assert.Equal("k0000 k0001 k0002", await node.KeysAsync("index=i&where=n:ge:0"));
+    }
+
+    /// <summary>A client's write that overtakes the one which the node is about to propose.</summary>
+    private static async Task PatchFirstAsync(TestNode node, string key, string json)
+    {
+        node.Consensus.BeforeProposal = null;
+        await node.TransactAsync($$"""{"op":"patch","table":"t","key":"{{key}}","value":{{json}}}""");
     }
 
     private static async Task<string> RowsAsync(TestNode node) =>

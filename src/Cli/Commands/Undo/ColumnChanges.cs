@@ -39,7 +39,7 @@ internal sealed class ColumnChanges
     internal IEnumerable<string> Describe() =>
         new (string Verb, string[] Names, string Effect)[]
         {
-            ("dropped", _dropped, "their values are not restored, and a row that is replaced loses them permanently"),
+            ("dropped", _dropped, "their values are not restored"),
             (
                 "added",
                 [.. _added.Select(column => column.Name)],

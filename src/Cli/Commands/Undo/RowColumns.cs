@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
@@ -35,6 +36,15 @@ internal sealed class RowColumns
         && (one.ValueKind is JsonValueKind.Undefined || JsonElement.DeepEquals(one, other));
 
     internal bool Agrees(RowColumns other, string name) => AreEqual(this[name], other[name]);
+
+    /// <summary>Writes a patch that sets every member exactly, whatever the row contains.</summary>
+    internal byte[] ToSetSteps()
+    {
+        var steps = _values.Select(static each =>
+            $$"""{"op":"set","path":["{{JsonEncodedText.Encode(each.Key)}}"],"value":{{each.Value.GetRawText()}}}"""
+        );
+        return Encoding.UTF8.GetBytes($"[{string.Join(',', steps)}]");
+    }
 
     /// <summary>Writes the named members, or all, as an object.</summary>
     internal ReadOnlyMemory<byte> ToJson(IEnumerable<string>? names = null)

@@ -38,6 +38,10 @@ internal static class UndoCommand
         {
             Description = "Also overwrites rows that were changed later. Rows that were created later are always kept.",
         };
+        var keepWritten = new Option<bool>("--keep-written")
+        {
+            Description = "Leaves every row that was written after the end point, even if it kept the wrong values.",
+        };
         var leased = new Option<bool>("--with-leased")
         {
             Description = "Also restores the rows that had a lease or a TTL, as permanent rows.",
@@ -80,6 +84,7 @@ internal static class UndoCommand
             prefix,
             columns,
             overwrite,
+            keepWritten,
             leased,
             indexes,
             yes,
@@ -141,7 +146,10 @@ internal static class UndoCommand
                 return context.Fail(ExitCodes.Usage, "usage", "--column needs --table, because kv has no columns");
             }
 
-            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes), only);
+            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes), only)
+            {
+                KeepsWritten = parsed.GetValue(keepWritten),
+            };
             DateTimeOffset? time = Measures.TryReadMoment(parsed.GetValue<string?>(ToTime) ?? "", out var at)
                 ? at
                 : null;
@@ -149,6 +157,12 @@ internal static class UndoCommand
             var now = terminal.Time.GetUtcNow();
             var (endRevision, endTime) = (parsed.GetValue(untilRevision), parsed.GetValue(untilTime));
             RequireOrder(endTime < time || endRevision < revision);
+            if (run.KeepsWritten && (!plan.KeepsExisting || (endRevision is null && endTime is null)))
+            {
+                var message = "--keep-written needs --until-revision or --until-time, and excludes --overwrite";
+                return context.Fail(ExitCodes.Usage, "usage", message);
+            }
+
             if ((endTime ?? time) > now + _clockTolerance)
             {
                 var name = endTime is null ? ToTime : untilTime.Name;

@@ -40,6 +40,12 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
     /// <summary>The rows that had an expiry, and got another one from the mistake.</summary>
     internal long OtherExpiries { get; set; }
 
+    /// <summary>The reverted rows that were written after the mistake, and still had its values.</summary>
+    internal long WrittenSince { get; set; }
+
+    /// <summary>The rows that get a put, although they may have hidden columns.</summary>
+    internal long Replaced { get; set; }
+
     internal long Planned { get; private set; }
 
     internal List<string> Notes { get; } = [];
@@ -68,6 +74,19 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
                 $"{OtherExpiries} rows keep the expiry that the reverted writes gave them: change it with "
                     + "'raftctl row touch'"
             );
+        }
+
+        if (WrittenSince > 0)
+        {
+            Notes.Add(
+                $"{WrittenSince} of the rows to revert were written later, and kept the wrong values. If that may have "
+                    + "been on purpose, --keep-written leaves them"
+            );
+        }
+
+        if (Replaced > 0)
+        {
+            Notes.Add($"replacing {Replaced} rows erases any values that they have in dropped or omitted columns");
         }
 
         var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();

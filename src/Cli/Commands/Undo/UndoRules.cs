@@ -18,7 +18,23 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     /// <summary>Null if the mistake has no end point.</summary>
     internal UndoHistory? History { get; init; }
 
+    /// <summary>
+    /// Whether any later write counts as a change of the whole row. The history has only the rows' values, and so
+    /// can't show that a write repeated one on purpose.
+    /// </summary>
+    internal bool KeepsWritten { get; init; }
+
     internal UndoStep? Decide(Row? before, Row? after, Row? now)
+    {
+        var step = Choose(before, after, now);
+        var isWrittenSince = after is not null && now is not null && after.Revision != now.Revision;
+        report.WrittenSince += step is not null && isWrittenSince && plan.KeepsExisting && !KeepsWritten ? 1 : 0;
+        return step;
+    }
+
+    private bool IsKept(Row after, Row now) => KeepsWritten && after.Revision != now.Revision;
+
+    private UndoStep? Choose(Row? before, Row? after, Row? now)
     {
         if (Only is [])
         {
@@ -126,7 +142,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             before.Lease is null
             && after.Lease is not null
             && now.Lease is not null
-            && (now.Lease == after.Lease || Overwrites(new(now.Key)));
+            && ((now.Lease == after.Lease && !IsKept(after, now)) || Overwrites(new(now.Key)));
         if (step is null && !hasWrongExpiry)
         {
             return null;
@@ -147,6 +163,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         // A put of the same value is a later write too, but a move of the expiry is not.
         var isUntouched =
             HasValueOf(after, now)
+            && !IsKept(after, now)
             && !History!.WasChangedLater(now.Key, UndoHistory.WholeValue)
             && (!History.WasWrittenLater(now.Key) || now.Lease is not null || after.Lease is not null);
         return !HasValueOf(before, after) && !HasValueOf(before, now) && (isUntouched || Overwrites(new(now.Key)))
@@ -170,6 +187,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             (
                 !row.Agrees(wrong, name)
                 || after.Created != now.Created
+                || IsKept(after, now)
                 || History?.WasChangedLater(now.Key, name) == true
             ) && !UniqueValues.IsPlaceholder(row[name], table, now.Key, name)
         );

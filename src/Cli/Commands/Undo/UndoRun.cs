@@ -22,6 +22,9 @@ internal sealed class UndoRun(
     string[] only
 )
 {
+    /// <inheritdoc cref="UndoRules.KeepsWritten"/>
+    internal bool KeepsWritten { get; init; }
+
     internal string Table => plan.Table!;
 
     internal Task<UndoSource> OpenAsync(RaftClusterClient cluster, long? revision = null) =>
@@ -81,15 +84,20 @@ internal sealed class UndoRun(
                 after?.Definition is { } left && !new ColumnChanges(before.Definition!, left).Describe().Any(),
             Only = only,
             History = history,
+            KeepsWritten = KeepsWritten,
         };
-        var steps = Steps(before, after, now, rules, report);
+        var hidden = await HiddenColumnValues.OpenAsync(now, report, context.Cancellation);
+        var steps = Steps(before, after, now, rules, report).Select(hidden.Keep);
         var writer = new UndoWriter(
             context,
             now,
             table,
             report,
             isConditional: plan.KeepsExisting || after is not null || only is not []
-        );
+        )
+        {
+            KeepsWritten = KeepsWritten,
+        };
         await (writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
         if (history is not null && !writes)
         {

@@ -14,7 +14,12 @@ internal sealed record UndoStep(string Key, Row? Present, ImportedRow? Target)
     /// <summary>The lease that the replaced row stays on.</summary>
     internal long? Lease { get; init; }
 
-    internal ReadOnlyMemory<byte> ToPatch() => new RowColumns(Target!.Value).ToJson(Patched);
+    /// <summary>The patch that is sent in place of a put, to keep hidden columns; null for none.</summary>
+    internal byte[]? SetSteps { get; init; }
+
+    internal bool IsPatch => Patched is not null || SetSteps is not null;
+
+    internal ReadOnlyMemory<byte> ToPatch() => SetSteps?.AsMemory() ?? new RowColumns(Target!.Value).ToJson(Patched);
 
     /// <summary>Writes an earlier row back, with its value in the table's current columns.</summary>
     internal static UndoStep Restoring(Row earlier, Row? present, ReadOnlyMemory<byte> value, ImportPlan plan) =>

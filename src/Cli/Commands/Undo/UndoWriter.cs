@@ -22,9 +22,10 @@ internal sealed class UndoWriter(
     bool isConditional
 )
 {
+    internal const int BatchBytes = 3 << 20;
+
     private const int Concurrency = 256;
     private const int BatchItems = 1_000;
-    private const int BatchBytes = 3 << 20;
     private const string ChangedMeanwhile = "a client has written meanwhile";
 
     private readonly UniqueValues _unique = new(live, context.Cancellation);
@@ -39,6 +40,9 @@ internal sealed class UndoWriter(
         }
     );
 
+    /// <summary>Whether a concurrent write to any column keeps a row from being reverted.</summary>
+    internal bool KeepsWritten { get; init; }
+
     private ParallelOptions Concurrently =>
         new() { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation };
 
@@ -49,15 +53,33 @@ internal sealed class UndoWriter(
     /// <summary>Writes nothing, and reports the rows that a unique index would reject.</summary>
     internal async Task PreviewAsync(IAsyncEnumerable<UndoStep> steps)
     {
-        await Parallel.ForEachAsync(steps, Concurrently, (step, _) => FindWaitsAsync(step));
-        RejectBlocked();
+        var claims = new UniqueClaims(table);
+        await Parallel.ForEachAsync(steps, Concurrently, (step, _) => FindWaitsAsync(step, claims));
+        var blocked = FindBlocked([]);
+        HashSet<string> losers = [];
+        foreach (var (index, keys) in claims.Collisions)
+        {
+            var rivals = keys.FindAll(key => !blocked.Contains(key) && !losers.Contains(key));
+            rivals.Sort(StringComparer.Ordinal);
+            foreach (var key in rivals.Skip(1))
+            {
+                _ = losers.Add(key);
+                Reject(
+                    key,
+                    $"the row {UndoReport.Shown(rivals[0])} would get the same value in the unique index {index}, "
+                        + "so one of the two is rejected"
+                );
+            }
+        }
+
+        RejectBlocked(losers);
     }
 
     internal async Task WriteAsync(IAsyncEnumerable<UndoStep> steps)
     {
         await Parallel.ForEachAsync(steps, Concurrently, (step, stop) => WriteAsync(step, mayWait: true, stop));
         await Parallel.ForEachAsync(_waiting.Values, Concurrently, (step, _) => FindWaitsAsync(step));
-        RejectBlocked();
+        RejectBlocked([]);
 
         List<List<string>> groups = [];
         foreach (var group in WriteOrder.Groups(_waiting.Keys, WaitsFor))
@@ -75,27 +97,30 @@ internal sealed class UndoWriter(
         await WriteGroupsAsync(groups);
     }
 
-    private async ValueTask FindWaitsAsync(UndoStep step) =>
-        (await _unique.FindHoldersAsync(step)).ForEach(holder => _waits.Enqueue((step.Key, holder)));
+    private async ValueTask FindWaitsAsync(UndoStep step, UniqueClaims? claims = null) =>
+        (await _unique.FindHoldersAsync(step, claims)).ForEach(holder => _waits.Enqueue((step.Key, holder)));
 
-    /// <summary>Rejects the rows whose value stays with another row, and all rows that wait for those.</summary>
-    private void RejectBlocked()
-    {
-        var blocked = WriteOrder
-            .PostOrder(
-                _waits.Where(wait => !_unique.IsReleased(wait.Holder)).Select(static wait => wait.Key),
+    /// <summary>The rejected rows, those whose value stays with another row, and all that wait for either.</summary>
+    private HashSet<string> FindBlocked(HashSet<string> rejected) =>
+        [
+            .. WriteOrder.PostOrder(
+                _waits.Where(wait => !_unique.IsReleased(wait.Holder)).Select(static wait => wait.Key).Concat(rejected),
                 _waits.ToLookup(static wait => wait.Holder.Key, static wait => wait.Key)
-            )
-            .ToHashSet();
+            ),
+        ];
+
+    private void RejectBlocked(HashSet<string> rejected)
+    {
+        var blocked = FindBlocked(rejected);
         var causes = _waits.Where(wait => !_unique.IsReleased(wait.Holder) || blocked.Contains(wait.Holder.Key));
         foreach (
             var (key, (index, holder)) in causes
                 .OrderBy(wait => _unique.IsReleased(wait.Holder))
-                .DistinctBy(static wait => wait.Key)
+                .ExceptBy(rejected, static wait => wait.Key)
         )
         {
-            _ = _waiting.TryRemove(key, out _);
             Reject(key, $"the row {UndoReport.Shown(holder)} already has the same value in the unique index {index}");
+            _ = _waiting.TryRemove(key, out _);
         }
     }
 
@@ -103,6 +128,10 @@ internal sealed class UndoWriter(
     /// <returns>A group for each row.</returns>
     private async Task<List<List<string>>> BreakCyclesAsync(List<string> group)
     {
+        await context.Terminal.Error.WriteLineAsync(
+            $"raftctl: warning: {group.Count} rows exchange unique values, and do not fit in one transaction. Some get "
+                + "a temporary value. If this command is interrupted, run it again."
+        );
         var places = group.Index().ToDictionary(static each => each.Item, static each => each.Index);
         var awaited = group.SelectMany((key, at) => WaitsFor[key].Where(other => places.GetValueOrDefault(other) > at));
         await Parallel.ForEachAsync(
@@ -118,7 +147,7 @@ internal sealed class UndoWriter(
                 var revision = result.Succeeded ? result.Revision : step.Present!.Revision;
                 if (
                     result.Succeeded
-                    || (step.Patched is not null && (await CommitAsync([vacating], byColumns: true)).Succeeded)
+                    || (MayIgnoreOtherColumns(step) && (await CommitAsync([vacating], byColumns: true)).Succeeded)
                 )
                 {
                     _waiting[key] = step with
@@ -179,20 +208,21 @@ internal sealed class UndoWriter(
     {
         var steps = keys.ConvertAll(key => _waiting[key]);
         return steps.Sum(static step => 1L + (step.Patched?.Count ?? 0)) <= BatchItems
-            && steps.Sum(static step => (6L * step.Key.Length) + step.Target?.Value.Length) <= BatchBytes;
+            && steps.Sum(static step => (6L * step.Key.Length) + (step.SetSteps?.Length ?? step.Target?.Value.Length))
+                <= BatchBytes;
     }
 
     private async ValueTask WriteAsync(UndoStep step, bool mayWait, CancellationToken stop)
     {
         try
         {
-            if (!isConditional || step.Present is null)
+            if (step.Present is null || !(isConditional || step.IsPatch))
             {
                 await PutAsync(step.Target!, stop);
             }
             else if (!await TryCommitAsync([step]))
             {
-                Reject(step.Key, ChangedMeanwhile);
+                await OnRefusedAsync(step, ChangedMeanwhile);
             }
         }
         catch (UniqueViolationException) when (mayWait)
@@ -203,6 +233,19 @@ internal sealed class UndoWriter(
         {
             // One such row must not keep the others from coming back.
             Reject(step.Key, unfit.Problem?.Detail ?? unfit.Message);
+        }
+    }
+
+    // An unconditional patch fails only if its row is gone.
+    private async Task OnRefusedAsync(UndoStep step, string reason)
+    {
+        if (isConditional)
+        {
+            Reject(step.Key, reason);
+        }
+        else
+        {
+            await PutAsync(step.Target!, context.Cancellation);
         }
     }
 
@@ -224,35 +267,69 @@ internal sealed class UndoWriter(
     }
 
     // A row with a busy counter is never at the revision that was compared. Its patch requires only its own columns.
+    private bool MayIgnoreOtherColumns(UndoStep step) => step.Patched is not null && !KeepsWritten;
+
     private async Task<bool> TryCommitAsync(List<UndoStep> steps)
     {
-        var isWritten =
-            (
-                steps is [var only] && live.Plan.HasColumns
-                    ? await TrySendAsync(only)
-                    : (await CommitAsync(steps, byColumns: false)).Succeeded
-            )
-            || (
-                steps.Exists(static step => step.Patched is not null)
-                && (await CommitAsync(steps, byColumns: true)).Succeeded
-            );
-        report.CountWritten(isWritten ? steps.Count : 0);
-        return isWritten;
+        var written =
+            steps is [var only] && live.Plan.HasColumns
+                ? await TrySendAsync(only)
+                : RevisionOf(await CommitAsync(steps, byColumns: false));
+        written ??= steps.Exists(MayIgnoreOtherColumns) ? RevisionOf(await CommitAsync(steps, byColumns: true)) : null;
+        if (written is not { } revision)
+        {
+            return false;
+        }
+
+        foreach (var step in steps)
+        {
+            if (await TryRemoveExpiryAsync(step, revision))
+            {
+                report.CountWritten(1);
+            }
+            else
+            {
+                await OnRefusedAsync(step, "the row changed before its expiry could be removed");
+            }
+        }
+
+        return true;
     }
 
+    // Unlike the put for which it stands, a patch keeps the row's lease.
+    private async Task<bool> TryRemoveExpiryAsync(UndoStep step, long revision) =>
+        step is not { SetSteps: not null, Lease: null, Present.Lease: not null }
+        || await live
+            .Cluster.Table(live.Plan.Table!)
+            .TouchAsync(step.Key, Timeout.InfiniteTimeSpan, At(revision), context.Cancellation) is PutResult.Written;
+
+    private WriteOptions At(long revision) =>
+        new() { When = isConditional ? Precondition.AtRevision(revision) : Precondition.None };
+
+    private static long? RevisionOf(TransactionResult result) => result.Succeeded ? result.Revision : null;
+
     // A site forwards these requests to a row's home, but no transaction that names a revision.
-    private async Task<bool> TrySendAsync(UndoStep step)
+    private async Task<long?> TrySendAsync(UndoStep step)
     {
         var (rows, stop) = (live.Cluster.Table(live.Plan.Table!), context.Cancellation);
-        var options = new WriteOptions { When = Precondition.AtRevision(step.Present!.Revision) };
-        return step switch
+        var options = At(step.Present!.Revision);
+        if (step.Target is null)
         {
-            { Target: null } => await rows.DeleteAsync(step.Key, options, stop) is DeleteResult.Deleted,
-            { Patched: not null } => await rows.PatchAsync(step.Key, step.ToPatch(), options, stop)
-                is PutResult.Written,
-            _ => await rows.PutAsync(step.Key, step.Target.Value, options with { Lease = step.Lease }, stop)
-                is PutResult.Written,
-        };
+            return (await rows.DeleteAsync(step.Key, options, stop) as DeleteResult.Deleted)?.Revision;
+        }
+
+        try
+        {
+            var result = step.IsPatch
+                ? await rows.PatchAsync(step.Key, step.ToPatch(), options, stop)
+                : await rows.PutAsync(step.Key, step.Target.Value, options with { Lease = step.Lease }, stop);
+            return (result as PutResult.Written)?.Revision;
+        }
+        catch (RaftClusterException tooLong) when (tooLong.Code is "too-large" && step.SetSteps is not null)
+        {
+            // The steps are longer than their row, and a transaction may have a longer body.
+            return RevisionOf(await CommitAsync([step], byColumns: false));
+        }
     }
 
     private Task<TransactionResult> CommitAsync(List<UndoStep> steps, bool byColumns)
@@ -264,7 +341,7 @@ internal sealed class UndoWriter(
             Operation write = step switch
             {
                 { Target: null } => address.Delete(),
-                { Patched: not null } => address.Patch(step.ToPatch()),
+                { IsPatch: true } => address.Patch(step.ToPatch()),
                 { Target: var row } => address.Put(
                     row.Value,
                     new()
@@ -275,7 +352,7 @@ internal sealed class UndoWriter(
                     }
                 ),
             };
-            _ = transaction.If(isConditional ? ConditionsOf(step, address, byColumns) : []).Then(write);
+            _ = transaction.If(ConditionsOf(step, address, byColumns)).Then(write);
         }
 
         return transaction.CommitAsync(cancellation: context.Cancellation);
@@ -283,6 +360,11 @@ internal sealed class UndoWriter(
 
     private Condition[] ConditionsOf(UndoStep step, RowAddress address, bool byColumns)
     {
+        if (!isConditional)
+        {
+            return step.IsPatch ? [address.Exists()] : [];
+        }
+
         if (!byColumns || step is not { Patched: { } names, Present.Created: { } created })
         {
             return [address.AtRevision(step.Present?.Revision ?? 0)];
@@ -302,5 +384,10 @@ internal sealed class UndoWriter(
     private static bool IsRowError(RaftClusterException failure) =>
         failure.Code is "malformed" or "unique-violation" or "too-large" or "absent" or "conflict-open";
 
-    private void Reject(string key, string reason) => report.Rejected.Enqueue(new(key, reason));
+    private void Reject(string key, string reason)
+    {
+        var left = _waiting.GetValueOrDefault(key)?.Present is { } row ? _unique.PlaceholdersIn(row).ToList() : [];
+        var advice = left is [] ? "" : $"; undo has put a temporary value into {string.Join(", ", left)}";
+        report.Rejected.Enqueue(new(key, reason + advice));
+    }
 }

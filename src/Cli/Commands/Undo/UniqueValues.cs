@@ -27,7 +27,7 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
     internal bool IsReleased((string Index, string Key) holder) => _released.ContainsKey(holder);
 
     /// <summary>Returns the rows that are in a step's way, and records which values the step gives up.</summary>
-    internal async Task<List<(string Index, string Key)>> FindHoldersAsync(UndoStep step)
+    internal async Task<List<(string Index, string Key)>> FindHoldersAsync(UndoStep step, UniqueClaims? claims)
     {
         List<(string Index, string Key)> holders = [];
         if (_indexes.Length == 0)
@@ -35,7 +35,7 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
             return holders;
         }
 
-        var (present, target) = (new RowColumns(step.Present?.Value), new RowColumns(step.Target?.Value));
+        var (present, target) = (new RowColumns(step.Present?.Value), WithDefaults(step.Target));
         foreach (var index in _indexes.Where(index => !index.Columns.All(name => present.Agrees(target, name))))
         {
             if (step.Present is not null)
@@ -43,11 +43,13 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
                 _released[(index.Name, step.Key)] = true;
             }
 
-            if (
-                index.Columns.All(name => target[name].ValueKind is not (JsonValueKind.Null or JsonValueKind.Undefined))
-                && await FindHolderAsync(index, target, prefix: null) is { } holder
-                && holder != step.Key
-            )
+            if (index.Columns.Any(name => target[name].ValueKind is JsonValueKind.Null or JsonValueKind.Undefined))
+            {
+                continue;
+            }
+
+            claims?.Add(index, step.Key, target);
+            if (await FindHolderAsync(index, target, prefix: null) is { } holder && holder != step.Key)
             {
                 holders.Add((index.Name, holder));
             }
@@ -74,7 +76,37 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
         {
             Target = step.Target with { Value = row.ToJson() },
             Patched = patched,
+            SetSteps = null,
         };
+    }
+
+    /// <summary>The columns in which a live row has a placeholder.</summary>
+    internal IEnumerable<string> PlaceholdersIn(Row row)
+    {
+        var values = new RowColumns(row.Value);
+        return values.Names.Where(name => IsPlaceholder(values[name], live.Definition!, row.Key, name));
+    }
+
+    /// <summary>Adds the constant defaults that a put would store in the columns which a row lacks.</summary>
+    private RowColumns WithDefaults(ImportedRow? target)
+    {
+        var row = new RowColumns(target?.Value);
+        foreach (var column in target is null ? [] : live.Definition!.Columns!.Value)
+        {
+            if (
+                row[column.Name].ValueKind is JsonValueKind.Undefined
+                && column.Default is { } value
+                && value.ToString() is not ("now" or "uuid")
+            )
+            {
+                row[column.Name] =
+                    value.ValueKind is JsonValueKind.Object && value.TryGetProperty("constant", out var constant)
+                        ? constant
+                        : value;
+            }
+        }
+
+        return row;
     }
 
     // The value follows from the key, so that a repeated undo can tell it from a client's write.

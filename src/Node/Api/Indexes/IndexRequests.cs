@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Api;
 /// <summary>Creates a secondary index of a table, or drops one if the operation names no columns.</summary>
 internal sealed class IndexWrite(Operation.DefineIndex define) : Write
 {
+    private bool _recordsDrop;
+
+    /// <summary>A drop must pass on a low disk, even if it stores the table's definition again.</summary>
+    public override bool FreesHistory => _recordsDrop;
+
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -18,11 +23,42 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
             return Plan.Reject(TableChecks.Absent(define.Table));
         }
 
+        var recordedDrop = EncodeRecordedDrop(request.Node, rows);
+        _recordsDrop = recordedDrop is not null;
         return
             !define.Columns.IsEmpty
             && IndexChecks.CheckNew(definition?.Value ?? "{}"u8.ToArray(), define, out _) is { } problem
             ? Plan.Reject(problem)
-            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(define)));
+            : Plan.Propose(recordedDrop ?? EntryCodec.EncodeTransaction(Transaction.Of(define)));
+    }
+
+    /// <summary>Encodes a drop with the record that keeps an ensure from undoing it; null if it needs none.</summary>
+    private byte[]? EncodeRecordedDrop(NodeServices node, IRowReader rows)
+    {
+        var revision = rows.Position.Revision;
+        if (
+            !(
+                define.Columns.IsEmpty
+                && node.Options.ProtectColumns
+                && Writable.At(node.Consensus.StateVersion).DroppedIndexes
+            )
+            || TableIndex.Of(rows, define.Table, revision).FirstOrDefault(each => each.Name == define.Name)
+                is not { State: not IndexState.Failed } index
+        )
+        {
+            return null;
+        }
+
+        var table = node.Definitions.FindWithQuota(rows, define.Table, revision)!;
+        var stored = DefinitionWriter.Stored(ProtectedDrops.RecordIndex(table.Definition, index));
+        var put = new Operation.Put(
+            SystemTables.Tables,
+            Encoding.UTF8.GetBytes(table.Name),
+            stored,
+            SystemTables.ContentType
+        );
+        var drop = new Transaction([new(table.Name, table.Revision)], If: [], Then: [define, put], Else: []);
+        return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfDroppedIndexes, drop);
     }
 
     /// <summary>

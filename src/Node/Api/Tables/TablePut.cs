@@ -226,6 +226,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         definition = definition with
         {
             IsEnsured = Ensures || existing is { Definition.IsEnsured: true },
+            DroppedIndexes = existing?.Definition.DroppedIndexes ?? [],
             FormerColumns = keepsRecords
                 ? FormerColumn.After(existing?.Definition, definition, NamedColumn, Erases)
                 : [],
@@ -318,6 +319,16 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         var before = existing.Definition;
         var emptyColumn = NamedColumn is { } name && FormerColumn.StartsEmpty(before, name, Erases) ? name : null;
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
+        if (request.Node.Options.ProtectColumns)
+        {
+            before = ProtectedDrops.RecordNulls(before, requested);
+            var returning = Ensures ? ProtectedDrops.CheckEnsure(before, requested) : null;
+            if ((returning ?? ProtectedDrops.CheckFormats(before, requested, emptyColumn)) is { } unsafeReturn)
+            {
+                return unsafeReturn;
+            }
+        }
+
         if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)
         {
             return impossible;

@@ -32,7 +32,7 @@ public sealed partial record NodeOptions
 
     [SwitchOption(
         "protect-columns",
-        "reject a table definition that drops or narrows a column without If-Match, as for ensured tables"
+        "reject a definition that drops or narrows a column without If-Match, and an ensure that undoes a drop"
     )]
     public bool ProtectColumns { get; init; }
 

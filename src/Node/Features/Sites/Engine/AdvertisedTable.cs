@@ -43,6 +43,7 @@ internal sealed record AdvertisedTable(
                             Sharing = source.Sharing with { IsHeld = false },
                             ChangedDefaults = [],
                             FormerColumns = [],
+                            DroppedIndexes = [],
                             IsEnsured = false,
                         }
                     )

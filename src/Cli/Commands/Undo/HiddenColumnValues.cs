@@ -1,0 +1,73 @@
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// Keeps the values that rows still store for dropped or omitted columns. No read shows them, and a put erases them.
+/// </summary>
+internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, bool mayExist, bool canSet)
+{
+    private const int StateVersionOfSetSteps = 9;
+
+    internal static async Task<HiddenColumnValues> OpenAsync(UndoSource live, UndoReport report, CancellationToken stop)
+    {
+        // Most leaderless tables accept no patch, and only a put removes the expiry of a shared row.
+        if (live.Definition is not { Columns: not null, Leaderless: null, Sites: null or [] })
+        {
+            return new(live, report, mayExist: live.Definition?.Columns is not null, canSet: false);
+        }
+
+        var mayExist = await WasRedefinedAsync(live, stop);
+        return new(live, report, mayExist, mayExist && await HasSetStepsAsync(live.Cluster, stop));
+    }
+
+    /// <summary>Turns the replacement of a row into a patch of all its columns, or else reports it.</summary>
+    internal UndoStep Keep(UndoStep step)
+    {
+        if (!mayExist || step is not { Present: not null, Patched: null, Target: { } target })
+        {
+            return step;
+        }
+
+        // Only a put fills in defaults, or gives the row a TTL.
+        var row = new RowColumns(target.Value);
+        if (
+            canSet
+            && live.Plan.TimeToLiveOf(target) is null
+            && !live.Definition!.Columns!.Value.Select(static column => column.Name).Except(row.Names).Any()
+            && row.ToSetSteps() is { Length: <= UndoWriter.BatchBytes } steps
+        )
+        {
+            return step with { SetSteps = steps };
+        }
+
+        report.Replaced++;
+        return step;
+    }
+
+    private static async Task<bool> WasRedefinedAsync(UndoSource live, CancellationToken stop)
+    {
+        try
+        {
+            return live.Definition!.Revision is > 1 and { } revision
+                && await live.Cluster.Tables.GetAtAsync(live.Plan.Table!, revision - 1, stop) is not null;
+        }
+        catch (RaftClusterException unknown) when (unknown.Code is "compacted" or "forbidden")
+        {
+            return true;
+        }
+    }
+
+    // Just sending such steps would raise the state version, which rules out a downgrade.
+    private static async Task<bool> HasSetStepsAsync(RaftClusterClient cluster, CancellationToken stop)
+    {
+        try
+        {
+            return (await cluster.GetStatusAsync(stop)).StateVersion >= StateVersionOfSetSteps;
+        }
+        catch (RaftClusterException denied) when (denied.Code is "forbidden")
+        {
+            return false;
+        }
+    }
+}
