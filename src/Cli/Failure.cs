@@ -189,13 +189,11 @@ internal sealed record Failure(
             { Code: "backup-failed" } => "'raftctl doctor' checks the disks and replicas that a backup needs.",
             { Code: "index-not-ready" } => "'raftctl index list' shows the progress of the index build.",
             { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
+            { Code: "not-caught-up", Field: "force" } => "Try again when that site's link has caught up.",
             { Code: "not-caught-up", Detail: { } detail }
                 when detail.Contains("at the site", StringComparison.Ordinal) =>
                 "The session has seen writes that have not arrived from another site "
                     + "yet; 'raftctl site list' shows the links.",
-            { Code: "not-caught-up", Detail: { } detail }
-                when detail.Contains("--strict-takeover", StringComparison.Ordinal) =>
-                "Try again when that site's link has caught up.",
             // Without the code rate-limited, the response is from something else, such as a proxy.
             { Status: 429 } => "There are too many requests. Try again later or with a longer --timeout.",
             _ => "A majority of the nodes must be running; 'raftctl status' shows which are.",

@@ -43,6 +43,9 @@ public sealed record GuardList
     /// <summary>The origin's site id, which changes when it is restored or replaced.</summary>
     public string? History { get; init; }
 
+    /// <summary>The origin's histories that are known to have ended before this one.</summary>
+    public ImmutableArray<string> Replaces { get; init; } = [];
+
     /// <summary>How many sites have relayed it.</summary>
     public int Hops { get; init; }
 
@@ -56,15 +59,31 @@ public sealed record GuardList
 
     /// <summary>
     /// Removes from one origin's lists what newer ones replace or repeat. Positions of different histories can't be
-    /// compared, so each history keeps its guards.
+    /// compared, so each history keeps its guards unless another one is known to have followed it.
     /// </summary>
-    public static List<GuardList> Newest(IEnumerable<GuardList> lists) =>
+    public static List<GuardList> Newest(IEnumerable<GuardList> lists)
+    {
+        var all = lists.ToList();
+        return
         [
-            .. lists
+            .. all.Select(WithoutReplaced)
                 .GroupBy(static list => list.History)
                 .OrderBy(static history => history.Key, StringComparer.Ordinal)
                 .SelectMany(static history => NewestOfHistory(history)),
         ];
+
+        GuardList WithoutReplaced(GuardList old)
+        {
+            // Sites can disagree on the order if an old cluster has returned. Extra guards are then the safer error.
+            var replaced = all.Where(one => Follows(one, old) && !Follows(old, one))
+                .SelectMany(static one => one.Tables)
+                .ToHashSet();
+            return old.Only(table => !replaced.Contains(table));
+        }
+
+        bool Follows(GuardList later, GuardList earlier) =>
+            all.Exists(one => one.History == later.History && one.Replaces.Contains(earlier.History!));
+    }
 
     private static List<GuardList> NewestOfHistory(IEnumerable<GuardList> lists)
     {
@@ -96,17 +115,40 @@ public sealed record GuardList
         {
             Site = list.TryGetProperty("site", out var site) ? site.ToString() : null,
             History = list.TryGetProperty("history", out var history) ? history.ToString() : null,
+            Replaces = ReadReplaces(list),
             Hops = list.GetProperty("hops").GetInt32(),
             AsOf = (list.GetProperty("time").GetInt64(), list.GetProperty("revision").GetInt64()),
             Tables = [.. list.GetProperty("tables").EnumerateArray().Select(static one => one.ToString())],
             Guards = NamedGuard.ReadAll(list.GetProperty("guards")),
         };
 
+    internal static ImmutableArray<string> ReadReplaces(JsonElement parent) =>
+        parent.TryGetProperty("replaces", out var ids)
+            ? [.. ids.EnumerateArray().Select(static one => one.ToString())]
+            : [];
+
+    internal static void WriteReplaces(RowJson json, ImmutableArray<string> ids)
+    {
+        if (ids.IsEmpty)
+        {
+            return;
+        }
+
+        json.Begin('[', "replaces");
+        foreach (var id in ids)
+        {
+            json.Item(id);
+        }
+
+        json.End(']');
+    }
+
     internal void Write(RowJson json, string? member = null)
     {
         json.Begin('{', member);
         json.Member("site", Site);
         json.Member("history", History);
+        WriteReplaces(json, Replaces);
         json.Member("hops", Hops);
         json.Member("time", AsOf.Time);
         json.Member("revision", AsOf.Revision);

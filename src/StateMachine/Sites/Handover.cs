@@ -50,6 +50,9 @@ public sealed record Handover
     /// <summary>In a stored offer: the position of the page that brought it. The offer is at least as new.</summary>
     public (long Time, long Revision) Seen { get; init; }
 
+    /// <summary>In a stored offer: the ids that the receiver has seen its sender use before the current one.</summary>
+    public ImmutableArray<string> Replaces { get; init; } = [];
+
     internal static ReadOnlySpan<byte> StatePrefix => "$handover/"u8;
 
     public static ReadOnlySpan<byte> OfferPrefix => "$offer/"u8;
@@ -87,6 +90,7 @@ public sealed record Handover
             Seen = row.TryGetProperty("seen", out var seen)
                 ? (seen.GetProperty("time").GetInt64(), seen.GetProperty("revision").GetInt64())
                 : default,
+            Replaces = GuardList.ReadReplaces(row),
         };
     }
 
@@ -128,6 +132,7 @@ public sealed record Handover
             json.End('}');
         }
 
+        GuardList.WriteReplaces(json, Replaces);
         json.End('}');
         return json.ToArray();
     }
@@ -140,5 +145,6 @@ public sealed record Handover
         || key.SequenceEqual(SharedRows.LocalSiteKey);
 
     /// <summary>All guards in the offer of a site, each list with its origin.</summary>
-    public IEnumerable<GuardList> Lists(string sender) => Relayed.Prepend(Own with { Site = sender });
+    public IEnumerable<GuardList> Lists(string sender) =>
+        Relayed.Prepend(Own with { Site = sender, Replaces = Replaces });
 }

@@ -167,13 +167,32 @@ internal static class HomeDefinition
 
             // The higher turn makes the other sites adopt the move. In a hand-over the new home also learns whose
             // writes it must wait for; a home that is taken by force waits for none.
-            var turn = (existingHome?.Turn ?? FirstTurn) + 1;
+            var turn = (existingHome?.Turn ?? TurnBefore(home, oldHomes, localSite)) + 1;
             var isHandedOver = currentSite == localSite && before is not null && home.Site != localSite;
             decided.Add(new TableHome(home.Prefix, home.Site, turn, From: isHandedOver ? localSite : null));
         }
 
         homes = decided.ToImmutable();
         return null;
+    }
+
+    /// <summary>
+    /// A new prefix counts as moved if another site may have written its rows. After a forced failover, that tells
+    /// whether a retry's first attempt may be missing.
+    /// </summary>
+    private static long TurnBefore(TableHome added, ImmutableArray<TableHome> homes, string? localSite)
+    {
+        var outer = homes
+            .Where(home => added.Prefix.StartsWith(home.Prefix, StringComparison.Ordinal))
+            .MaxBy(static home => home.Prefix.Length);
+        var hasMoved =
+            outer is not null
+            && (
+                outer.Site == localSite
+                    ? added.Site == localSite && (outer.Turn > FirstTurn + 1 || outer.From is not null)
+                    : added.Site != outer.Site
+            );
+        return hasMoved ? FirstTurn + 1 : FirstTurn;
     }
 
     /// <summary>Why this site can't give away the keys that <c>currentSite</c> writes now; null if it can.</summary>

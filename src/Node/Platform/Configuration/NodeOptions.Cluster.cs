@@ -149,7 +149,7 @@ public sealed partial record NodeOptions
     )]
     public bool StrictHomes { get; init; }
 
-    [SwitchOption("strict-takeover", "catch up with a table's remaining sites before taking over a home by force")]
+    [SwitchOption("strict-takeover", "reject unsafe takeovers of another site's homes, tables or identity")]
     public bool StrictTakeover { get; init; }
 
     [SwitchOption(

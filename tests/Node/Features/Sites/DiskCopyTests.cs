@@ -45,6 +45,43 @@ public sealed class DiskCopyTests
     }
 
     [Fact, Long]
+    public async Task Strict_takeover_accepts_only_the_cluster_at_the_sites_address()
+    {
+        await using var eu = await StartOnAsync("eu", [], static options => options with { StrictTakeover = true });
+        var disk = await StopAfterAsync(eu, "eu", static _ => Task.CompletedTask);
+        await using var copy = await StartOnAsync("us", disk);
+        await copy.WriteAsync("PUT", "/v1/kv/started", "1");
+
+        var rejected = await copy.SendAsync("PUT", Ada, Value);
+
+        Assert.Equal(("not-home", 404), (rejected.Code, (await eu.GetAsync(Ada)).Status));
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(copy));
+        await UntilAsync(async () => (await copy.SendAsync("PUT", Ada, Value)).Status is 200 or 201);
+    }
+
+    [Theory, Long]
+    [InlineData(true, 404)]
+    [InlineData(false, 200)]
+    public async Task Copy_without_a_leader_forwards_writes_unless_it_is_strict(bool isStrict, int statusAtHome)
+    {
+        await using var eu = await StartOnAsync("eu", []);
+        var disk = await StopAfterAsync(eu, "eu", static _ => Task.CompletedTask);
+        var member = TestNode.Members(1)[0];
+        await using var copy = await TestNode.StartAsync(
+            member,
+            [member],
+            options => Strict(options) with { Site = "us", StrictTakeover = isStrict },
+            beforeListening: consensus => consensus.StartOn(disk)
+        );
+
+        await UntilAsync(async () =>
+        {
+            await copy.SendAsync("PUT", Ada, Value);
+            return (await eu.GetAsync(Ada)).Status == statusAtHome;
+        });
+    }
+
+    [Fact, Long]
     public async Task Strict_home_that_is_cut_off_grants_no_key_twice()
     {
         await using var eu = await StartOnAsync("eu", []);

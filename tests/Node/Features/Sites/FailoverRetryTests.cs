@@ -134,13 +134,14 @@ public sealed class FailoverRetryTests : IDisposable
         await second.SeesAsync("k", """{"n":1}""");
         await PartAsync(first, second);
 
-        // A parted site would respond to its own query, so the handshake must fail.
-        var unreachable = UrlsOf(first).Replace("http:", "https:", StringComparison.Ordinal);
-        await second.WriteAsync("PUT", $"/v1/sites/{from}", unreachable);
         await AddAsync(first, "behind");
         var moving = new KnownFailovers([new("eu", "us", Turn: 1, phase, IsForced: false)], []);
         await ProposeAsync(second, moving.ToConditionalWrite().Then[0]);
 
+        // A parted site responds to its own query.
+        Assert.Contains("another server", (await AddAsync(second, "behind", Retry)).Text, StringComparison.Ordinal);
+        var unreachable = UrlsOf(first).Replace("http:", "https:", StringComparison.Ordinal);
+        await second.WriteAsync("PUT", $"/v1/sites/{from}", unreachable);
         Assert.Equal(503, (await AddAsync(second, "behind", Retry)).Status);
         Assert.Equal(200, (await AddAsync(second, "unmarked")).Status);
         Assert.Equal(200, (await AddAsync(second, "new", "Idempotency-Repeat: false")).Status);
@@ -167,6 +168,23 @@ public sealed class FailoverRetryTests : IDisposable
             (
                 await us.SendAsync("PUT", $"{Table}/rows/{key}", "{}", $"Idempotency-Key: {key}", Retry, Patiently)
             ).Status;
+    }
+
+    [Fact, Long]
+    public async Task Prefix_that_was_taken_before_a_forced_failover_is_in_doubt()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await PartAsync(eu, us);
+        await AddAsync(eu, "behind");
+        await SiteFailoverTests.RunAsync(us, "table home t k=us --force");
+        await SiteFailoverTests.RunAsync(us, "table home t kk=us");
+
+        await SwitchAsync("failover?force=true", us, us);
+
+        var nested = await us.SendAsync("PUT", $"{Counter}k", "{}", "Idempotency-Key: nested", Retry, Patiently);
+        Assert.Equal(("unknown", "unknown"), ((await AddAsync(us, "behind", Retry)).Outcome, nested.Outcome));
     }
 
     [Fact, Long]

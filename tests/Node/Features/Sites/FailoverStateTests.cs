@@ -384,6 +384,34 @@ public sealed class FailoverStateTests
     }
 
     [Fact, Long]
+    public async Task Forced_failover_ignores_relayed_guards_of_a_replaced_cluster()
+    {
+        await using var lost = await StartSiteAsync("eu");
+        await using var us = await StartSiteAsync("us");
+        await using var ap = await StartSiteAsync("ap");
+        await ShareAsync("""{"sites":["eu","us","ap"]}""", lost, us, ap);
+        await LockAsync(lost, "old");
+        await MeetAsync(lost, ap);
+        await MeetAsync(ap, us);
+        await SeparateAsync(lost, us);
+        await SeparateAsync(lost, ap);
+        await using var eu = await StartSiteAsync("eu");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","ap"]}""");
+        await LockAsync(eu, "new");
+        await RunAsync(us, "site remove eu");
+        await LinkAsync(eu, us);
+        await us.WhenRowsAsync(
+            "us has the new offer",
+            () => us.RowsOf(SystemTables.Sites).Any(static row => row.Value.Span.IndexOf("\"new\""u8) >= 0)
+        );
+        await SeparateAsync(eu, us);
+
+        await RunAsync(us, $"{FailOver} --force");
+
+        Assert.Equal("new", await GuardsAsync(us));
+    }
+
+    [Fact, Long]
     public async Task Check_names_the_guards_that_stay_and_the_longest_offer_moves()
     {
         await using var eu = await StartSiteAsync("eu");

@@ -88,6 +88,18 @@ public sealed class HandoverOfferTests
         Assert.Equal(["ahead", "new"], lists.SelectMany(static list => list.Guards).Select(static one => one.Lock));
     }
 
+    [Fact]
+    public void Relayed_list_replaces_a_former_history_unless_that_is_disputed()
+    {
+        var (old, restored) = (ListOf("old", 900), ListOf("new", 5, history: 2));
+        var offer = new Handover { Relayed = [restored with { Replaces = [old.History!] }] };
+        var relayed = Handover.Read(offer.ToJson()).Relayed[0];
+
+        Assert.Equal(restored.History, Assert.Single(GuardList.Newest([old, relayed])).History);
+        Assert.Equal(2, GuardList.Newest([old with { Replaces = [restored.History!] }, relayed]).Count);
+        Assert.Equal(2, GuardList.Newest([old, relayed with { Tables = [] }]).Count);
+    }
+
     private static GuardList ListOf(string name, long at, int history = 1) =>
         new()
         {

@@ -169,6 +169,56 @@ public sealed class SiteFailoverTests
         await LinkAsync(eu, us);
 
         await eu.SeesAsync("a", """{"n":null,"c":"x"}""");
+        Assert.Contains("replaced changes", Assert.Single(await eu.WarningsAsync()), StringComparison.Ordinal);
+        Assert.Contains(eu.Logged.Lines, static line => line.Contains("\"unsent\"", StringComparison.Ordinal));
+        await RunAsync(eu, "site name eu");
+        await us.WriteAsync("DELETE", $"{Table}/columns/c");
+        await eu.SeesAsync("a", """{"n":null}""");
+        Assert.Empty(await eu.WarningsAsync());
+    }
+
+    [Theory, Long]
+    [InlineData(2, false)]
+    [InlineData(2, true)]
+    [InlineData(3, false)]
+    public async Task Failback_after_opposite_failovers_restores_the_homes(int failovers, bool isPartitioned)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await us.SetAsync("us%2Fa", "{}");
+        var (before, active, standby) = (await HomesAsync(eu), eu, us);
+        await (isPartitioned ? SeparateAsync(eu, us) : Task.CompletedTask);
+        for (var turn = 0; turn < failovers; turn++)
+        {
+            (active, standby) = (standby, active);
+            await RunAsync(active, $"site failover {OwnOf(standby).Name} --force --yes");
+            await (isPartitioned ? Task.CompletedTask : standby.HasHomeAsync(OwnOf(active).Name));
+        }
+
+        await LinkAsync(eu, us);
+        await standby.HasHomeAsync(OwnOf(active).Name);
+        await RunAsync(active, $"site failback {OwnOf(standby).Name} --yes");
+
+        Assert.Equal((before, before), (await HomesAsync(eu), await HomesAsync(us)));
+    }
+
+    [Fact, Long]
+    public async Task Active_site_warns_of_rows_on_a_lease_of_its_standby()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us", static options => options with { StrictTakeover = true });
+        await ShareAsync(Newest, eu, us);
+        await eu.SendAsync("POST", "/v3/lease/grant", """{"ID":7000,"TTL":3600}""");
+        await eu.SetAsync("worker?lease=7000", "{}");
+        await us.SeesAsync("worker", "{}");
+        Assert.Empty(await us.WarningsAsync());
+
+        await RunAsync(us, "site failover eu --yes");
+
+        Assert.Contains("at the standby eu", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        await us.SetAsync("worker", """{"n":1}""");
+        Assert.Empty(await us.WarningsAsync());
     }
 
     [Fact]

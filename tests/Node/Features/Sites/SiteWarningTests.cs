@@ -109,6 +109,26 @@ public sealed class SiteWarningTests
         Assert.Empty(await eu.WarningsAsync());
     }
 
+    [Fact, Long]
+    public async Task Table_with_a_ttl_that_was_suspended_is_warned_of_as_a_gap()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(With("a"), eu, us);
+        await us.SetAsync("job?ttl=1h", "{}");
+        await us.WriteAsync("PUT", $"{Table}?force=true", With("b"));
+        await us.WaitsAsync("definition", "the definitions differ");
+        await eu.SetAsync("late", "{}");
+
+        await eu.WriteAsync("PUT", Table, With("b"));
+
+        await us.SeesAsync("late", """{"b":null}""");
+        Assert.Contains("had been suspended", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+
+        static string With(string column) =>
+            $$"""{"sites":["eu","us"],"columns":[{"name":"{{column}}","type":"number","nullable":true}]}""";
+    }
+
     [Fact]
     public async Task Definition_warns_when_it_hides_values_and_when_they_return()
     {

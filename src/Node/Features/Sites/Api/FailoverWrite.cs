@@ -104,6 +104,22 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
         var turn = known.All.Select(static one => one.Turn + 1).Append(now).Max();
         if (kind == FailoverKind.Forced)
         {
+            // A standby remembers one failover, so it would again write the tables that this site does not have.
+            if (
+                request.Node.Options.StrictTakeover
+                && known.Of(site) is { IsStandby: true, To: var active }
+                && active != self
+                && known.Of(active) is not { IsStandby: true }
+                && FailoverSteps.IsKnown(rows, request.Node.Definitions, active)
+            )
+            {
+                return (
+                    null,
+                    $"{site} has already failed over to {active}, and --strict-takeover is set. Take its remaining "
+                        + $"homes with 'raftctl table home --force'. If {active} is lost too, force its failover first"
+                );
+            }
+
             return (new SiteFailover(site, self, turn, FailoverPhase.Stopping, IsForced: true), null);
         }
 

@@ -47,7 +47,8 @@ internal sealed class ForcedTakeover(NodeServices node, SiteService service)
             ProblemCode.NotCaughtUp,
             $"the site {site} may have writes of {table.Name} that have not arrived here, and --strict-takeover is "
                 + $"set; nothing was done. Check the link with 'raftctl site list'. If {site} is lost too, run "
-                + $"'raftctl site failover {site} --force' first"
+                + $"'raftctl site failover {site} --force' first",
+            "force"
         )
         {
             Retryable = true,

@@ -155,6 +155,12 @@ internal static class HomeRouter
             );
         }
 
+        if (request.MayChange && !request.Node.Get<SiteService>().MayForward)
+        {
+            const string Why = "this node has not caught up with a leader since its start; nothing was done";
+            return Rejected(route, Why) with { IsCatchingUp = true };
+        }
+
         return route with
         {
             RemoteHome = link,
@@ -170,7 +176,9 @@ internal static class HomeRouter
     {
         if (SiteRow.Read(rows, from.Site) is not { } site)
         {
-            return null;
+            return request.Node.Options.StrictTakeover
+                ? Rejected(route, $"the row's home site has no link by which to verify {from.Site}; nothing was done")
+                : null;
         }
 
         return request.Node.Get<SiteService>().Claims.Judge(site, from.Claim) switch

@@ -103,7 +103,14 @@ internal static class MovedRetry
         var isMarked = SiteAttempts.IsRetry(request);
         var limit = isMarked || timeout / 2 < _maxUnmarkedWait ? timeout / 2 : _maxUnmarkedWait;
         using var deadline = Deadline.Start(limit, node.Time);
+        options.OtherSites = null;
         var reply = await channel.QueryRowAsync(site, withVersion: false, deadline);
+        var responder = options.OtherSites;
+        options.OtherSites = OtherSites.With(responder?.Text ?? "", seen);
+        if (reply.Outcome is HomeOutcome.Done or HomeOutcome.Absent && responder?.Positions[0].FirstId != site.FirstId)
+        {
+            reply = new HomeReply(HomeOutcome.Other, "at whose address another server responds");
+        }
 
         // Once the failback has ended, this site must serve without the other one.
         var problem =

@@ -58,6 +58,16 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             return error;
         }
 
+        if (
+            node.Options.StrictTakeover
+            && existing is { Definition.Sites.IsEmpty: false }
+            && (isForced || !definition.Homes.IsEmpty)
+            && new TakeoverChecks(rows, existing, definition).FindError() is { } unsafeTakeover
+        )
+        {
+            return unsafeTakeover;
+        }
+
         definition = SharingChange.RecordEnd(
             before,
             SharingChange.RetainMergeRules(rows, before, definition),

@@ -64,7 +64,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 
         // An operator also repeats the name to confirm that a restored or rolled-back cluster is this site. That
         // - resumes the suspended links, even if a merge may then discard local writes (HasStrandedWrites);
-        // - dismisses the warnings about a rollback (SetBackTime), and about missed changes of other sites (GapTime).
+        // - dismisses the warnings about a rollback (SetBackTime), and about lost changes (GapTime, OverruledTime).
         // With --skip-replaced-events, a new name records its time, and subscriptions skip the earlier writes of a lost
         // site that had this name.
         var options = request.Node.Options;
@@ -72,8 +72,8 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         var identity = OwnSite.For(name, options.ClusterId, localSite, namedTime);
         var put = (identity with { SetBackTime = null, HasStrandedWrites = false }).ToPut();
         var resumed = others
-            .Where(static other => other.IsSuspended || other.GapTime is not null)
-            .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
+            .Where(static other => other.IsSuspended || (other.GapTime ?? other.OverruledTime) is not null)
+            .Select(static other => (other with { IsSuspended = false, GapTime = null, OverruledTime = null }).ToPut());
         return Propose(Transaction.Of([put, .. resumed]));
     }
 

@@ -235,7 +235,8 @@ internal sealed class FailoverSteps(
 
     private IEnumerable<HomeMove> HandBack()
     {
-        var taken = KnownFailovers.Read(rows).Taken.ToHashSet();
+        var known = KnownFailovers.Read(rows);
+        var taken = known.Taken.Except(known.Given ?? []).ToHashSet();
         return Move(
             (table, home) =>
                 home.Site == self

@@ -19,6 +19,8 @@ internal sealed class HandoverOffers(LocalSite local)
     /// <summary>A site's own lists always fit, however they are escaped. Relayed ones get the rest.</summary>
     private const int MaxBytes = 2 << 20;
 
+    private const int MaxReplaced = 8;
+
     private readonly ConcurrentDictionary<
         string,
         (long Revision, (long Time, long Revision) AsOf, string? Text)
@@ -65,7 +67,11 @@ internal sealed class HandoverOffers(LocalSite local)
 
             // During a failover the old offer stays, so that the standby's first one shows which guards it has dropped.
             var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site.Name), rows.Position.Revision));
-            var next = KeepLaterPosition(Handover.Read(offer), known.Own) with { Seen = known.Seen };
+            var next = KeepLaterPosition(Handover.Read(offer), known.Own) with
+            {
+                Seen = known.Seen,
+                Replaces = FindReplaced(site, head, known),
+            };
             if (offer.Length == 0 ? state.Since > 0 : !IsNews(rows, next, stored.Span))
             {
                 return;
@@ -104,13 +110,44 @@ internal sealed class HandoverOffers(LocalSite local)
         return offer.Text;
     }
 
+    public static IEnumerable<NamedGuard> OwnGuards(IRowReader rows) =>
+        rows.Range(SystemTables.Locks, KeyRange.All, rows.Position.Revision)
+            .SelectMany(static row =>
+                LockRow.Read(row.Value.Span).Guards.Select(one => new NamedGuard(NameOf(row), one))
+            );
+
+    /// <summary>The lists in the stored offers of some sites, including those that they relay.</summary>
+    public static IEnumerable<GuardList> ListsFrom(IRowReader rows, IEnumerable<string> senders) =>
+        senders.SelectMany(sender =>
+            Handover.Of(rows.Get(SystemTables.Sites, Handover.OfferKey(sender), rows.Position.Revision)).Lists(sender)
+        );
+
+    private static string NameOf(Row row) => Encoding.UTF8.GetString(row.Key.Span);
+
+    /// <summary>The ids that a site had before the one in its head. The stored offer outlasts its removal.</summary>
+    private static ImmutableArray<string> FindReplaced(SiteRow site, PageHead head, Handover known)
+    {
+        var current = HistoryOf(head.Site);
+        if (known.Own.History == current)
+        {
+            return known.Replaces;
+        }
+
+        var earlier = known
+            .Replaces.Append(known.Own.History)
+            .Append(site.Id == 0 ? null : SiteIds.Text(site.Id))
+            .Except([current])
+            .OfType<string>();
+        return site.HasRetired(head.Site.Id) ? [] : [.. earlier.TakeLast(MaxReplaced)];
+    }
+
     private static bool IsNews(IRowReader rows, Handover offer, ReadOnlySpan<byte> stored)
     {
         if (stored.IsEmpty)
         {
             // An empty list matters only if it can replace an older one.
             var offers = KeyRange.Prefix(Handover.OfferPrefix.ToArray());
-            return offer is not { MinFence: 0, Guards.IsEmpty: true, Relayed.IsEmpty: true }
+            return offer is not { MinFence: 0, Guards.IsEmpty: true, Relayed.IsEmpty: true, Replaces.IsEmpty: true }
                 || rows.Range(SystemTables.Sites, offers, rows.Position.Revision).Any();
         }
 
@@ -164,10 +201,7 @@ internal sealed class HandoverOffers(LocalSite local)
             .SharedTables(rows, local.Definitions)
             .Where(table => table.Definition.Sites.Contains(site))
             .ToDictionary(static table => table.Name, static table => table.Definition.Sites, StringComparer.Ordinal);
-        var guards = rows.Range(SystemTables.Locks, KeyRange.All, revision)
-            .SelectMany(static row =>
-                LockRow.Read(row.Value.Span).Guards.Select(one => new NamedGuard(NameOf(row), one))
-            )
+        var guards = OwnGuards(rows)
             .Where(one => tables.ContainsKey(one.Guard.Table))
             .Take(Handover.MaxListed + 1)
             .ToList();
@@ -205,8 +239,6 @@ internal sealed class HandoverOffers(LocalSite local)
         // Third sites may relay an older list, which an empty one must replace.
         var hasThirdSites = tables.Values.Any(static sites => sites.Length > 2);
         return !hasThirdSites && offer is { MinFence: 0, Guards.IsEmpty: true } ? null : Encoding.UTF8.GetString(json);
-
-        static string NameOf(Row row) => Encoding.UTF8.GetString(row.Key.Span);
     }
 
     /// <summary>
@@ -228,10 +260,7 @@ internal sealed class HandoverOffers(LocalSite local)
             .ToList();
 
         // The limit on hops ends a list that only circulates, such as that of a site which was replaced.
-        return thirds
-            .SelectMany(third =>
-                Handover.Of(rows.Get(SystemTables.Sites, Handover.OfferKey(third), rows.Position.Revision)).Lists(third)
-            )
+        return ListsFrom(rows, thirds)
             .Where(list => list.Hops < thirds.Count && thirds.Contains(list.Site!))
             .Select(list => list.Only(tables.ContainsKey) with { Hops = list.Hops + 1 })
             .GroupBy(static list => list.Site!)

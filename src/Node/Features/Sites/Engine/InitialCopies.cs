@@ -70,6 +70,13 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
             "followed tables are at one revision"
         );
 
+        // The link has skipped the changes of a suspended table, which leaves the same gap as a compaction.
+        var suspended = site.Copied.Select(static copy => copy.SilencedBase).ToHashSet();
+        if (tables.Exists(table => suspended.Contains(table.CopyRecord.LocalBase)) && SharedLeases.HasDeadlines(local))
+        {
+            site = site with { GapTime = local.Now };
+        }
+
         // If the transfer throws, the field keeps it for the next call.
         _transfer = transfer;
         var requestCount = 0;

@@ -41,6 +41,12 @@ internal sealed record KnownFailovers(
     /// </summary>
     public ImmutableArray<TakenHome>? Kept { get; init; }
 
+    /// <summary>
+    /// This site's own homes that another site has taken in a failover. If they come back because that site fails over
+    /// in turn, its failback leaves them here.
+    /// </summary>
+    public ImmutableArray<TakenHome>? Given { get; init; }
+
     public static KnownFailovers Read(IRowReader rows) =>
         rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision) is { } row
             ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.KnownFailovers)! with
@@ -99,12 +105,16 @@ internal sealed record KnownFailovers(
         }
 
         var merged = this with { All = [.. all] };
+        var given = Given?.RemoveAll(home => merged.Of(self)?.To != home.From && merged.Of(home.From)?.To != self);
         return merged with
         {
             // If a third site has taken the standby over since, the homes stay listed until they are handed back.
+            // If the standby has taken this site over, they stay listed so that they don't count as this site's own.
             Taken = Taken.RemoveAll(home =>
                 !all.Exists(one => one.Site == home.From && (one.IsStandby || one.To != self))
+                && merged.Of(self)?.To != home.From
             ),
+            Given = given is { IsEmpty: false } ? given : null,
             Kept = Taken.IsEmpty ? null : Kept,
             StandbyOf = merged.Of(self) is { IsStandby: true } own ? own.To : null,
         };

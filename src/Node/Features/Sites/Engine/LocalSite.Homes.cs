@@ -28,7 +28,7 @@ internal sealed partial record LocalSite
 
     /// <summary>
     /// Stores the definitions that differ, many in each entry, because writes are rejected while homes move. The same
-    /// entry notes the homes that come here from a standby, for its failback.
+    /// entry notes the homes that move in a failover, for its failback.
     /// </summary>
     /// <param name="failovers">The failovers that the moves were decided by. A change of those fails the write.</param>
     /// <returns>Whether any definition differed.</returns>
@@ -56,8 +56,11 @@ internal sealed partial record LocalSite
                 from home in move.Table.Definition.Homes
                 where home.Site == self
                 select new TakenHome(self, move.After.Sharing.Base, home.Prefix);
+            var given = Writable.At(Consensus.StateVersion).Handovers ? FindGiven(some, self, failovers) : [];
+            var hasNotes = taken.Count > 0 || given.Count > 0;
             failovers = failovers with
             {
+                Given = given.Count > 0 ? [.. given.Union(failovers.Given ?? [])] : failovers.Given,
                 Taken = [.. failovers.Taken.Union(taken)],
                 Kept = [.. kept.Union(failovers.Kept ?? [])],
             };
@@ -65,14 +68,14 @@ internal sealed partial record LocalSite
             var write = ofFailovers with
             {
                 Requires = [.. some.Select(static move => new TableRequirement(move.Table.Name, move.Table.Revision))],
-                Then = [.. some.Select(ToPut), .. taken.Count > 0 ? ofFailovers.Then : []],
+                Then = [.. some.Select(ToPut), .. hasNotes ? ofFailovers.Then : []],
             };
             var revision = await ProposeAsync(
                 write,
                 some.Max(static move => SitesDefinition.EntryFormatOf(move.After)),
                 stop
             );
-            failovers = taken.Count > 0 ? failovers with { Revision = revision } : failovers;
+            failovers = hasNotes ? failovers with { Revision = revision } : failovers;
         }
 
         return due.Count > 0;
@@ -91,6 +94,18 @@ internal sealed partial record LocalSite
                 move.After.Sharing.Base,
                 home.Prefix
             ));
+
+    /// <summary>A site that was partitioned may learn of its losses only after it has taken the other over.</summary>
+    private static List<TakenHome> FindGiven(HomeMove[] moves, string self, KnownFailovers failovers)
+    {
+        var lost =
+            from move in moves
+            from home in move.After.Homes.Except(move.Table.Definition.Homes)
+            where failovers.Of(self)?.To == home.Site || failovers.HasTakenOver(self, home.Site)
+            where move.Table.Definition.Homes.Any(old => old.Prefix == home.Prefix && old.Site == self)
+            select new TakenHome(home.Site, move.After.Sharing.Base, home.Prefix);
+        return [.. lost.Except(failovers.Taken)];
+    }
 
     private static Operation.Put ToPut(HomeMove move) =>
         new(

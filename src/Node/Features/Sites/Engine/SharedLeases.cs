@@ -77,6 +77,12 @@ internal static class SharedLeases
             .All(rows)
             .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
 
+    /// <summary>Whether a row is on a lease that a client has created at another site.</summary>
+    public static bool HasRowOnLeaseOf(IRowReader rows, string site) =>
+        ExpiryLeases
+            .Proxies(rows)
+            .Any(proxy => proxy.Expiry.LeaseSite == SiteNames.HashOf(site) && rows.RowsOfLease(proxy.Id).Any());
+
     // Whether a lease is implicit, and its deadline must be replicated.
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)
     {

@@ -30,6 +30,13 @@ internal static class SharingChange
     /// </summary>
     private const int StepPastLostOwner = 1000;
 
+    /// <summary>
+    /// Whether a later definition was made after a forced failover, without the last changes of an earlier one. Its
+    /// lead then falls short of a multiple of <see cref="StepPastLostOwner"/>, by one for each change that it lacks.
+    /// </summary>
+    public static bool Overrules(TableDefinition later, TableDefinition earlier) =>
+        (later.Sharing.Edition - earlier.Sharing.Edition) % StepPastLostOwner > StepPastLostOwner / 2;
+
     /// <summary>Whether a definition is the stored one, apart from lacking its sites and perhaps its rules.</summary>
     /// <param name="before">The current definition, which is shared.</param>
     /// <param name="requested">A definition without <c>sites</c>.</param>

@@ -32,7 +32,8 @@ internal enum ClaimVerdict
 /// accepted, because a network that is cut in one direction must not stop replication in the other.
 /// </para>
 /// </remarks>
-internal sealed class SiteClaims(LocalSite local, SiteClient client, CancellationToken stop)
+/// <param name="isStrict">The option <c>--strict-takeover</c>: a claim stays pending until it is confirmed.</param>
+internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStrict, CancellationToken stop)
 {
     private const int MaxInquiries = 64;
 
@@ -73,7 +74,9 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
             var now = local.Time.GetTimestamp();
             var inquiry = FindOrAdd(site, claim.Timeline, now);
             inquiry.LastClaimedAt = now;
-            var isDue = inquiry.AskedAt is not { } askedAt || local.Time.GetElapsedTime(askedAt) >= _repeatAfter;
+            var holdsWrites = isStrict && inquiry.IsSite is null;
+            var pause = holdsWrites && inquiry.HasEnded ? _maxPending : _repeatAfter;
+            var isDue = inquiry.AskedAt is not { } askedAt || local.Time.GetElapsedTime(askedAt) >= pause;
             if (isDue && inquiry.IsSite != true)
             {
                 inquiry.AskedAt = now;
@@ -85,9 +88,8 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, Cancellatio
                 return ClaimVerdict.Copy;
             }
 
-            return inquiry.HasEnded || local.Time.GetElapsedTime(inquiry.FirstClaimedAt) >= _maxPending
-                ? ClaimVerdict.Accepted
-                : ClaimVerdict.Pending;
+            var hasWaited = inquiry.HasEnded || local.Time.GetElapsedTime(inquiry.FirstClaimedAt) >= _maxPending;
+            return hasWaited && !holdsWrites ? ClaimVerdict.Accepted : ClaimVerdict.Pending;
         }
     }
 

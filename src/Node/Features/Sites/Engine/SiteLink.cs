@@ -60,7 +60,7 @@ internal sealed class SiteLink
         _status = new LinkStatus(name, local.Time, log);
         _requests = new PageRequests(name, local, client, _status);
         _heads = new HeadCheck(local, _cursor, _status, log);
-        _definitions = new DefinitionSync(local);
+        _definitions = new DefinitionSync(local, log);
         _copies = new InitialCopies(local, _cursor, _requests, _status);
         _pages = new PageApplier(local, _cursor);
         _comparisons = new ComparisonRounds(local, schedule, _requests, _status, log);

@@ -81,6 +81,12 @@ internal sealed record SiteRow(
     public long? GapTime { get; init; }
 
     /// <summary>
+    /// When a definition from that site last replaced changes that it had never received, in microseconds since 1970.
+    /// Null for never, or once an operator has dismissed the warning.
+    /// </summary>
+    public long? OverruledTime { get; init; }
+
+    /// <summary>
     /// Whether this cluster must not talk to that site until an operator permits it. That is set after a restore, or if
     /// a merge could discard local writes (<see cref="OwnSite.HasStrandedWrites"/>).
     /// </summary>

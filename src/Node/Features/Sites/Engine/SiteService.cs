@@ -26,17 +26,25 @@ internal sealed class SiteService : IAsyncDisposable
     private readonly SiteLeader _leader;
     private readonly Task _run;
 
+    /// <summary>Only with <c>--strict-homes</c> does each leader write, even in an idle cluster.</summary>
+    private readonly bool _needsFreshClaim;
+
     public SiteService(LocalSite local, NodeOptions options, ILogger log)
     {
         BacklogLimit = options.SiteBacklog;
+        _needsFreshClaim = options is { StrictTakeover: true, StrictHomes: true };
         Client = new SiteClient(options, local.Time);
         Owners = new TableOwners(local, Client);
         Offers = new HandoverOffers(local);
         _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
         _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
         _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
-        Claims = new SiteClaims(local, Client, _stop.Token);
-        Warnings = new SiteWarnings(local, LinkOf, BacklogLimit, log) { HasCopy = Claims.HasRejectedCopyOf };
+        Claims = new SiteClaims(local, Client, options.StrictTakeover, _stop.Token);
+        Warnings = new SiteWarnings(local, LinkOf, BacklogLimit, log)
+        {
+            HasCopy = Claims.HasRejectedCopyOf,
+            ListsLeases = options.StrictTakeover,
+        };
         _identity = new SiteIdentity(local, options);
         _failovers = new FailoverDriver(_local, LinkOf, log);
         _leader = new SiteLeader(
@@ -90,6 +98,15 @@ internal sealed class SiteService : IAsyncDisposable
     /// been rolled back, it is a temporary <see cref="SpareOrigin"/>.
     /// </summary>
     public bool HasIdentity => _identity.Assigned.IsCompleted && _origin.IsSafe();
+
+    /// <summary>
+    /// Whether this node may forward writes to another site. Until a leader has written, a copy of this site's disks
+    /// has the same claim as the site itself.
+    /// </summary>
+    public bool MayForward =>
+        !_needsFreshClaim
+        || HasIdentity
+        || (_local.Consensus.Leadership is { Leader: not null } led && led.Term == _local.Store.Timelines.Last.Term);
 
     /// <summary>Waits for <see cref="HasIdentity"/>.</summary>
     /// <returns>False when it was cancelled first.</returns>

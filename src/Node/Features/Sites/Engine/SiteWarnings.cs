@@ -10,9 +10,9 @@ namespace RaftCluster.Node.Features.Sites;
 internal sealed record SiteWarning(string Kind, string Site, string Text);
 
 /// <summary>
-/// Finds the risks to shared tables that only an operator can resolve or judge. Three last as long as their cause: a
-/// site runs an old version, the time of its log is ahead of its clock, or a copy of it runs. Two are past events: this
-/// site was rolled back, or another site had compacted changes before they arrived here, which is called a gap.
+/// Finds the risks to shared tables that only an operator can resolve or judge. Most last as long as their cause. Three
+/// are past events: this site was rolled back, its changes to a definition were overruled, or it has missed another
+/// site's changes, which is called a gap.
 /// </summary>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
 /// <param name="period">How long a warning about a past event lasts, unless an operator dismisses it.</param>
@@ -28,6 +28,8 @@ internal sealed partial class SiteWarnings(
     private const string RolledBack = "set-back";
     private const string Gap = "gap";
     private const string Copy = "copy";
+    private const string LostDefinition = "lost-definition";
+    private const string StandbyLease = "standby-lease";
 
     // The risks that the last LogNew found. One that ends and returns is logged again.
     private HashSet<(string Kind, string Site)> _logged = [];
@@ -35,12 +37,19 @@ internal sealed partial class SiteWarnings(
     /// <summary>
     /// The kinds of risks that another site can have. A rollback is reported only by the site that had it.
     /// </summary>
-    public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap, Copy];
+    public static IReadOnlyList<string> KindsOfOthers { get; } =
+    [OldVersion, HistoryAhead, Gap, Copy, LostDefinition, StandbyLease];
 
     /// <summary>Whether a second cluster claims to be a site.</summary>
     public Func<SiteRow, bool> HasCopy { get; init; } = static _ => false;
 
-    public List<SiteWarning> Find(IRowReader rows)
+    /// <summary>If false, a standby's leases are only logged, so that <c>doctor</c> passes during a drill.</summary>
+    public bool ListsLeases { get; init; }
+
+    public List<SiteWarning> Find(IRowReader rows) =>
+        FindAll(rows).FindAll(one => ListsLeases || one.Kind != StandbyLease);
+
+    private List<SiteWarning> FindAll(IRowReader rows)
     {
         var (self, others) = SiteRow.ReadAll(rows);
         var found = new List<SiteWarning>();
@@ -62,8 +71,19 @@ internal sealed partial class SiteWarnings(
             found.Add(OfRollback(self.Name, noticed));
         }
 
+        var failovers = KnownFailovers.Read(rows);
         foreach (var site in others)
         {
+            if (failovers.HasTakenOver(self.Name, site.Name) && SharedLeases.HasRowOnLeaseOf(rows, site.Name))
+            {
+                found.Add(OfStandbyLease(site.Name));
+            }
+
+            if (FormatIfRecent(site.OverruledTime) is { } overruled)
+            {
+                found.Add(OfLostDefinition(self.Name, site.Name, overruled));
+            }
+
             // GapTime is when the link last found a gap while shared rows had TTLs. Without TTLs a gap is harmless,
             // because copying the tables again brings every row.
             if (FormatIfRecent(site.GapTime) is { } time)
@@ -98,7 +118,7 @@ internal sealed partial class SiteWarnings(
     public void LogNew()
     {
         using var rows = local.Store.Read();
-        var found = Find(rows);
+        var found = FindAll(rows);
         foreach (var warning in found.Where(one => !_logged.Contains((one.Kind, one.Site))))
         {
             LogWarning(log, warning.Text);
@@ -150,11 +170,30 @@ internal sealed partial class SiteWarnings(
                 + $"'raftctl site name {self}'"
         );
 
+    private static SiteWarning OfStandbyLease(string site) =>
+        new(
+            StandbyLease,
+            site,
+            $"shared rows are attached to clients' leases at the standby {site}, which can't be renewed here. When "
+                + "such a lease expires, its rows are deleted at all sites. To keep them, write them again with a "
+                + "lease of this site"
+        );
+
+    private static SiteWarning OfLostDefinition(string self, string site, string time) =>
+        new(
+            LostDefinition,
+            site,
+            $"a table definition from the site {site} replaced changes that a forced failover had left behind, at "
+                + $"{time}. The leader logged the replaced definition: make its changes again. To "
+                + $"dismiss this, run 'raftctl site name {self}'"
+        );
+
     private static SiteWarning OfGap(string self, string site, string time) =>
         new(
             Gap,
             site,
-            $"the site {site} had compacted changes that were missing here at {time}. If a row with a ttl was changed "
+            $"the site {site} had compacted changes that were missing here at {time}, or a table's replication "
+                + "had been suspended. If a row with a ttl was changed "
                 + "and expired there while this site kept it alive, that change is lost, and the row may be gone. To "
                 + $"dismiss this, run 'raftctl site name {self}'"
         );

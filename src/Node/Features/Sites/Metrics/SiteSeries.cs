@@ -55,7 +55,8 @@ internal static class SiteSeries
     );
     public static readonly SeriesDefinition SiteWarning = _all.Gauge(
         "raftcluster_site_warning",
-        "1 while a site puts shared rows at risk: old-version, history-ahead, set-back, gap or copy; leader only.",
+        "1 while a site puts shared rows at risk: old-version, history-ahead, set-back, gap, copy, "
+            + "lost-definition or standby-lease; leader only.",
         // No site, including this one, has all four kinds: only this site can have set-back, and only others a gap.
         maxLabelSets: 3 * (Sites + 1),
         "site",
