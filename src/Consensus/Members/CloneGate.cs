@@ -18,7 +18,13 @@ internal sealed record CloneRejection(string Message, bool IsFinal, bool IsDupli
 /// Only a doubtful caller costs a probe. A restarted member is not doubtful: it advertises the configured addresses,
 /// and the connections to its predecessor are closed.
 /// </remarks>
-internal sealed class CloneGate(string self, PeerTable peers, CallerMembership callers, ForkDetector forks, AddressGate addresses)
+internal sealed class CloneGate(
+    string self,
+    PeerTable peers,
+    CallerMembership callers,
+    ForkDetector forks,
+    AddressGate addresses
+)
 {
     // The caller that a probe has cleared. That holds until the link reaches another process.
     private readonly ConditionalWeakTable<PeerMember, ProcessStamp> _cleared = [];

@@ -118,7 +118,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         {
             true => $"The removal is cancelled, and {id} has its placement weight again",
             false => $"The placement weight of {id} could not be restored yet, so retry",
-            null => $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'",
+            null =>
+                $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'",
         };
         var reason = isRestored is false ? MembershipRejection.ChangeInProgress : rejection.Reason;
         return new MembershipResponse.Rejected(reason, $"{rejection.Detail}. {note}");

@@ -88,7 +88,10 @@ internal static class ClusterRequests
 
     private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done)
     {
-        if (change is not MemberChange.Add { Id: var id } add || done.Now.Configuration.Find(id) is not { IsVoter: false } learner)
+        if (
+            change is not MemberChange.Add { Id: var id } add
+            || done.Now.Configuration.Find(id) is not { IsVoter: false } learner
+        )
         {
             return null;
         }
@@ -97,9 +100,8 @@ internal static class ClusterRequests
         return (add, learner) switch
         {
             ({ IsPromotionAssigned: false, IsPromotionAmbiguous: false }, _) => null,
-            _ when add.Promotion != learner.Promotion =>
-                $"{id} is already a member, and keeps its promotion. "
-                    + (add.Promotion is Promotion.Auto ? advice : $"To change that, use PATCH /v1/members/{id}"),
+            _ when add.Promotion != learner.Promotion => $"{id} is already a member, and keeps its promotion. "
+                + (add.Promotion is Promotion.Auto ? advice : $"To change that, use PATCH /v1/members/{id}"),
             (_, { Promotion: not Promotion.Auto } or { IsPromotionAssigned: true }) => null,
             ({ IsPromotionAmbiguous: true }, _) =>
                 $"the option --promote of {id} decides, because this request has no User-Agent, like those of "

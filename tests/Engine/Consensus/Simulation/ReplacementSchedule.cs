@@ -66,7 +66,8 @@ internal sealed class ReplacementSchedule(CoreCluster cluster, Schedule schedule
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         default;
 
-    public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) => Task.FromResult<bool?>(null);
+    public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
+        Task.FromResult<bool?>(null);
 
     public bool IsLeaving(string node) => false;
 

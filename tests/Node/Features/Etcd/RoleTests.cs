@@ -36,7 +36,7 @@ public sealed class RoleTests : IAsyncLifetime
                 },
             }
         );
-        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
+        _node.Consensus.StateVersion = EntryCodec.Format;
         (_root, _ann) = (new EtcdClient(_node, ("token", Admin)), new EtcdClient(_node, ("token", $"ann.{Secret}")));
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "ann", Password = Secret });
     }
@@ -385,6 +385,7 @@ public sealed class RoleTests : IAsyncLifetime
     {
         Needs.NoWine("PBKDF2");
         await DoAsync("RoleAdd", new AuthRoleAddRequest { Name = "app" });
+        _node.Consensus.StateVersion = 4;
         var formats = new List<int>();
         _node.Consensus.Answer = transaction =>
         {

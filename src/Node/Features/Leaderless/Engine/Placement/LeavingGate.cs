@@ -164,7 +164,9 @@ internal sealed class LeavingGate(
                 {
                     Weight = 0,
                     IsLeaving = true,
-                    FormerWeight = Writable.At(services.Layouts.Rows.StateVersion).FormerWeights ? diskMonitor.WithReports(settings).CandidateOf(node).Weight : null,
+                    FormerWeight = Writable.At(services.Layouts.Rows.StateVersion).FormerWeights
+                        ? diskMonitor.WithReports(settings).CandidateOf(node).Weight
+                        : null,
                 }
             )
             : settings;
