@@ -256,13 +256,20 @@ internal sealed class BackupLocation : IDisposable
 
             // The old files that were fetched anyway have gaps between them, so plan only with those since the start.
             var recent = seen.Without(file => file.CreatedAt < start.Time);
-            if (recent.RangeOf(target with { Revision = target.Revision ?? seen.Files[^1].Revision }) is not null)
+
+            // Otherwise a slightly slow clock may have dated the newest files before the start.
+            var hasMargin = recent.Files.Any(file => file.CreatedAt >= start.Time + MisdatedFiles.Tolerance);
+            if (
+                hasMargin
+                && recent.RangeOf(target with { Revision = target.Revision ?? seen.Files[^1].Revision }) is not null
+            )
             {
                 if (target == default)
                 {
                     Warn(
                         $"only files dated after {start.Time:u} were considered. If the nodes' clocks were set back "
-                            + "further, find the newest revision with 'backup list', and specify --to-revision"
+                            + "further under a release before 0.7.0, find the newest revision with 'backup list', and "
+                            + "specify --to-revision"
                     );
                 }
 

@@ -186,8 +186,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
                 + $"{previous.Header.Revision}: list the files from oldest to newest";
         }
 
-        // Writes to tables without a leader make no log entries, so only the times order two such files.
-        if (next.HasLeaderlessRows && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
+        // Writes to tables without a leader make no log entries, so usually only the times order two such files.
+        var isOlder = previous.Header.IsProvenNewerThan(next) || next.CreatedAt < previous.Header.CreatedAt;
+        if (next.HasLeaderlessRows && isOlder && !next.IsProvenNewerThan(previous.Header))
         {
             return $"{file} has older rows of leaderless tables than {previous.File} before it: list the files from "
                 + "oldest to newest";

@@ -52,6 +52,20 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Branch { get; init; }
 
+    /// <summary>
+    /// The time of the cluster's first write, in microseconds since 1970; 0 if it is unknown. It identifies the history
+    /// before that has an id.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long FirstWriteTime { get; init; }
+
+    /// <summary>
+    /// The dates of backups that were complete before this one began, although a wrong clock has dated them later, in
+    /// milliseconds since 1970.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<long> Supersedes { get; init; }
+
     public required string Node { get; init; }
 
     public required string Product { get; init; }
@@ -171,6 +185,12 @@ internal sealed record BackupHeader
             UInt128.Parse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
             Time
         );
+
+    /// <summary>Whether it is certainly newer than another backup of its history, whatever their dates.</summary>
+    public bool IsProvenNewerThan(BackupHeader other) =>
+        Index == other.Index
+            ? !Supersedes.IsDefault && Supersedes.Contains(other.CreatedAt.ToUnixTimeMilliseconds())
+            : Index > other.Index;
 
     /// <summary>Returns the header with a position filled in.</summary>
     public BackupHeader At(in AppliedPosition position, long oldestRevision) =>

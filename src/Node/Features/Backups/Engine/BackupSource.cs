@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
@@ -62,6 +63,9 @@ public sealed class BackupSource(
     /// none is needed.
     /// </summary>
     internal string? Branch { get; set; }
+
+    /// <inheritdoc cref="BackupHeader.Supersedes"/>
+    internal ImmutableArray<long> Supersedes { get; set; }
 
     /// <summary>
     /// Gathers the rows of tables without a leader; null where there can be none. Its first argument says whether fewer
@@ -323,6 +327,8 @@ public sealed class BackupSource(
             Epoch = history.Epoch,
             HistoryId = FinalHistoryId,
             Branch = Branch,
+            FirstWriteTime = status.FirstWriteTime,
+            Supersedes = kind == BackupHeader.Segment ? default : Supersedes,
             Node = options.Node,
             Product = Product.Version,
             CreatedAt = createdAt,

@@ -165,6 +165,36 @@ public sealed class OldArchiveTests : IAsyncLifetime
         (await RestoreAsync()).Reaches(_node.Node.Store.Applied);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Restore_has_the_rows_from_after_the_clock_was_set_back(bool makesRevision)
+    {
+        var clock = new ShiftedClock();
+        await using var node = await CreateAsync(time: clock);
+        await node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
+        await BackUpAsync();
+        await node.Node.SendAsync("PUT", "/v1/tables/carts/rows/late", "{}");
+        if (makesRevision)
+        {
+            await node.Node.PutAsync("a", "1");
+        }
+
+        clock.Shift = TimeSpan.FromDays(-30);
+        await BackUpAsync();
+        OldNames().ForEach(name => _bucket.Objects[$"{Owner.History}/{name}"] = []);
+
+        var restore = await RestoreAsync();
+
+        restore.Reaches(node.Node.Store.Applied);
+        Assert.Equal(1, restore.Json.GetProperty("leaderless").GetProperty("carts").GetProperty("rows").GetInt32());
+
+        async Task BackUpAsync()
+        {
+            node.Start(_store, _noSegments, clock);
+            await node.UntilAsync(report => report.Newest is not null);
+            await node.StopAsync();
+        }
+    }
+
     [Fact]
     public async Task List_above_an_archive_names_it()
     {
@@ -487,4 +517,11 @@ public sealed class OldArchiveTests : IAsyncLifetime
             .. _bucket.Options,
             .. words,
         ]);
+
+    private sealed class ShiftedClock : TimeProvider
+    {
+        public TimeSpan Shift { get; set; }
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Shift;
+    }
 }

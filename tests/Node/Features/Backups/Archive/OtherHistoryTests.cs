@@ -130,6 +130,28 @@ public sealed class OtherHistoryTests : IAsyncLifetime
         (await VerifyAsync($"--history={owner.History}-{2:x16}")).Reaches(_later.Node.Store.Applied);
     }
 
+    [Theory, InlineData(1, 1), InlineData(2, 2)]
+    public async Task Backup_without_an_id_joins_those_with_its_first_write(int firstWrite, int histories)
+    {
+        Directory.CreateDirectory(Backups);
+        await SaveAsync(firstWriteTime: 1);
+        _later.SetHistoryId(2);
+        await SaveAsync(firstWrite);
+
+        var list = await RunAsync("list", Backups, "--json");
+
+        Assert.Equal(histories, list.Json.GetProperty("histories").GetArrayLength());
+
+        async Task SaveAsync(long firstWriteTime)
+        {
+            _later.Node.Consensus.Shown = status => status with { FirstWriteTime = firstWriteTime };
+            await WriteAsync(_later, rows: 1);
+            using var backup = await _later.Node.Backups.PrepareFullAsync(TestContext.Current.CancellationToken);
+            await using var file = File.Create(Path.Combine(Backups, backup.FileName));
+            await backup.WriteAsync(file, TestContext.Current.CancellationToken);
+        }
+    }
+
     [Fact]
     public async Task Cluster_without_an_id_that_has_passed_the_earlier_one_spares_it()
     {

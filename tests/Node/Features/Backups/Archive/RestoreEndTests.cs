@@ -42,12 +42,29 @@ public sealed class RestoreEndTests : IDisposable
         using var restored = RowStore.Open(Path.Combine(_folder.Sub("data"), StorePointer.First.Folder));
         Assert.True(restored.Applied.Time <= written.Time);
         Assert.NotEqual(ProgressIn(node.Node.Store), ProgressIn(restored));
+    }
 
-        static byte[]? ProgressIn(IStateMachine rows)
-        {
-            using var view = rows.Read();
-            return view.ProgressOf("s", ProgressPart.Position)?.ToArray();
-        }
+    [Fact]
+    public async Task Lost_segment_with_only_settled_events_is_saved_again()
+    {
+        using var store = new FolderStore(Backups);
+        await using var node = await CreateAsync();
+        await node.Node.SubscribeAsync();
+        node.Start(store);
+        await node.CatchUpAsync();
+        var written = await node.ArchiveAsync("a");
+        await node.Node.DrainAsync(1);
+        var settledAt = TimeProvider.System.GetTimestamp();
+        await node.UntilAsync(report => report.Segments!.CaughtUpAt > settledAt);
+        var pattern = $"*-since{written.Revision}{BackupFormat.SegmentSuffix}";
+
+        Array.ForEach(Directory.GetFiles(Backups, pattern), File.Delete);
+
+        await node.UntilAsync(_ => Directory.GetFiles(Backups, pattern).Length > 0);
+        await node.StopAsync();
+        (await RunAsync(Restore)).Reaches(written);
+        using var restored = RowStore.Open(Path.Combine(_folder.Sub("data"), StorePointer.First.Folder));
+        Assert.Equal(ProgressIn(node.Node.Store), ProgressIn(restored));
     }
 
     [Fact]
@@ -114,5 +131,11 @@ public sealed class RestoreEndTests : IDisposable
 
         File.Move(newer, newer.Replace($"-other-e{epoch}-", $"-other-e{epoch + 1}-", StringComparison.Ordinal));
         (await RunAsync(Restore)).Reaches(node.Node.Store.Applied);
+    }
+
+    private static byte[]? ProgressIn(IStateMachine rows)
+    {
+        using var view = rows.Read();
+        return view.ProgressOf("s", ProgressPart.Position)?.ToArray();
     }
 }

@@ -28,8 +28,12 @@ internal sealed class ArchiveLedger
     // The full backup that is being written; null for none.
     private BackupHeader? _pendingFull;
 
-    // The highest log index in any file that this process wrote; null before the first.
+    // The highest log index in any file that this process wrote; null before the first, or if that file is lost.
     private long? _lastIndex;
+
+    // The name of that file, now and when the last listing began.
+    private string? _lastFile;
+    private string? _lastFileBeforeListing;
 
     /// <summary>The newest full backup or increment; null for none.</summary>
     public ArchivedFile? Newest
@@ -124,7 +128,11 @@ internal sealed class ArchiveLedger
     {
         lock (_gate)
         {
-            _lastIndex = Math.Max(index, _lastIndex ?? 0);
+            if (index >= (_lastIndex ?? 0))
+            {
+                (_lastIndex, _lastFile) = (index, file.Name);
+            }
+
             _spans.Add(file);
             _addedDuringListing.Add(file);
             if (file.IsSegment)
@@ -154,6 +162,22 @@ internal sealed class ArchiveLedger
         lock (_gate)
         {
             _addedDuringListing = new([]);
+            _lastFileBeforeListing = _lastFile;
+        }
+    }
+
+    /// <summary>
+    /// Makes a segment due if the listing lacks the file with the last log entry. Revisions don't show that loss if the
+    /// file has only the progress of subscriptions.
+    /// </summary>
+    public void CheckLastFile(Func<string, bool> isLost)
+    {
+        lock (_gate)
+        {
+            if (_lastFile is not null && _lastFile == _lastFileBeforeListing && isLost(_lastFile))
+            {
+                (_lastIndex, _lastFile) = (null, null);
+            }
         }
     }
 

@@ -88,6 +88,9 @@ internal sealed partial record ArchivedFile(
     /// </summary>
     public long? HistoryTime { get; init; }
 
+    /// <inheritdoc cref="BackupHeader.FirstWriteTime"/>
+    public long FirstWriteTime { get; init; }
+
     /// <summary>Parses the name at the end of an address; null if it is not the name of a backup.</summary>
     public static ArchivedFile? Parse(string address, string history, long bytes)
     {

@@ -185,7 +185,7 @@ internal sealed class ArchivedHistory
     /// <summary>
     /// Corrects the order of the backups that have the same revision as a given one. They differ in their rows of
     /// tables without a leader, whose writes make no revision, so a restore must take the newest. The times in their
-    /// names may be from a wrong clock, but the log indexes in their headers are reliable.
+    /// names may be from a wrong clock, but their headers show the real order.
     /// </summary>
     /// <remarks>
     /// For example, A and B both end at revision 100. A is named 10:00 and has the index 510. B is named 10:05 and has
@@ -202,17 +202,17 @@ internal sealed class ArchivedHistory
             return this;
         }
 
-        var indexed = tied.ConvertAll(file => (File: file, readHeader(file)?.Index));
+        var headers = tied.ConvertAll(file => (File: file, Header: readHeader(file)));
         var corrected = new Dictionary<ArchivedFile, ArchivedFile>();
-        foreach (var (file, index) in indexed)
+        foreach (var (file, header) in headers)
         {
-            var firstWithHigherIndex = indexed
-                .Where(other => other.Index > index)
+            var firstNewer = headers
+                .Where(other => header is not null && other.Header?.IsProvenNewerThan(header) == true)
                 .Select(other => other.File)
                 .FirstOrDefault();
-            if (firstWithHigherIndex is not null && firstWithHigherIndex.CreatedAt <= file.CreatedAt)
+            if (firstNewer is not null && firstNewer.CreatedAt <= file.CreatedAt)
             {
-                corrected[file] = file with { CreatedAt = firstWithHigherIndex.CreatedAt.AddMilliseconds(-1) };
+                corrected[file] = file with { CreatedAt = firstNewer.CreatedAt.AddMilliseconds(-1) };
             }
         }
 

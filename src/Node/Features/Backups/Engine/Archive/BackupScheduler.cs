@@ -323,6 +323,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     {
         var caughtUpAt = _time.GetUtcNow();
         await _archive.WaitForReadIndexAsync(token);
+        _source.Supersedes = await _archive.Misdated.FindSupersededAsync(_source.Revision, caughtUpAt, token);
         await _source.EnterAsync(token);
         try
         {

@@ -88,9 +88,7 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
         // 3. Add the random history ids from the headers, which tell apart clusters with the same history name.
         var withIds = withHistories
             .GroupBy(file => file.History)
-            .SelectMany(sameName =>
-                HistoryIds.Assign([.. sameName], file => WithHistoryOfHeader(file).HistoryId, BuildsOn)
-            );
+            .SelectMany(sameName => HistoryIds.Assign([.. sameName], WithHistoryOfHeader, BuildsOn));
         return (samples, [.. withIds]);
     }
 
@@ -253,6 +251,8 @@ internal sealed class FolderListing(string folder, string? history, ListingStart
                 History = BackupOwner.Of(reader.Header).History,
                 HistoryId = HistoryIds.Of(reader.Header),
                 HistoryTime = reader.Header.Time,
+                // A node lists without keys. It removes files, so it accepts only the id and its journal as proof.
+                FirstWriteTime = identities is null ? 0 : reader.Header.FirstWriteTime,
             };
         }
         catch (Exception unreadable)

@@ -28,7 +28,7 @@ internal static class HistoryIds
 
     /// <summary>Gives each file the history id of the cluster that wrote it.</summary>
     /// <param name="files">Files of one history's name. The headers of the full backups have been read.</param>
-    /// <param name="readId">Reads a file's history id; null if its header is unreadable.</param>
+    /// <param name="readHeader">Adds what a file's header says of its history, unless that is unreadable.</param>
     /// <param name="buildsOn">Whether the first file continues the second, an earlier one of the same node.</param>
     /// <remarks>
     /// For example, a new cluster makes its first full backup before it has drawn an id, and then an increment with the
@@ -36,7 +36,7 @@ internal static class HistoryIds
     /// </remarks>
     public static IEnumerable<ArchivedFile> Assign(
         List<ArchivedFile> files,
-        Func<ArchivedFile, string?> readId,
+        Func<ArchivedFile, ArchivedFile> readHeader,
         Func<ArchivedFile, ArchivedFile, bool> buildsOn
     )
     {
@@ -55,7 +55,8 @@ internal static class HistoryIds
         var nextOfNode = new Dictionary<string, ArchivedFile>();
         foreach (var file in files.OrderByDescending(file => file.CreatedAt))
         {
-            var id = file.HistoryId ?? readId(file);
+            var read = file.HistoryId is null ? readHeader(file) : file;
+            var id = IdByFirstWrite(read, files) ?? read.HistoryId;
             if (NeedsIdOfLaterFile(file, id))
             {
                 // Take the id of the node's next file, if that builds on this one. Failing that, a file at revision 0
@@ -77,11 +78,28 @@ internal static class HistoryIds
     /// Whether a file's own id does not show which cluster it belongs to. A new cluster may make backups before it has
     /// drawn its history id, and before it has any revision.
     /// </summary>
-    private static bool NeedsIdOfLaterFile(ArchivedFile file, string? id)
+    private static bool NeedsIdOfLaterFile(ArchivedFile file, string? id) =>
+        !IsDrawn(file, id) || (IsBranch(id) && file.Revision == 0);
+
+    // Without a drawn id, the file has the cluster id instead, and that is a part of the history's name.
+    private static bool IsDrawn(ArchivedFile file, string? id) =>
+        id is not null && !file.History.Contains(id, StringComparison.Ordinal);
+
+    /// <summary>
+    /// For a file without a drawn id, the id of the backups that began with the same write and have come at least as
+    /// far; null unless there is exactly one.
+    /// </summary>
+    private static string? IdByFirstWrite(ArchivedFile file, List<ArchivedFile> files)
     {
-        // Without a drawn id, the file has the cluster id instead, and that is a part of the history's name.
-        var hasNoDrawnId = id is null || file.History.Contains(id, StringComparison.Ordinal);
-        var isEmptyBranch = IsBranch(id) && file.Revision == 0;
-        return hasNoDrawnId || isEmptyBranch;
+        if (file.FirstWriteTime == 0 || IsDrawn(file, file.HistoryId))
+        {
+            return null;
+        }
+
+        var ids = files
+            .Where(other => other.FirstWriteTime == file.FirstWriteTime && other.Revision >= file.Revision)
+            .Select(other => other.HistoryId)
+            .Where(id => IsDrawn(file, id) && !IsBranch(id));
+        return ids.Distinct().ToList() is [var only] ? only : null;
     }
 }

@@ -77,6 +77,8 @@ internal sealed partial class NodeArchive(
 
     public ArchiveLedger Ledger { get; } = new();
 
+    public MisdatedFiles Misdated { get; } = new(store, source.Owner.History);
+
     /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
     public bool IsWritable => _wasListed && !ownership.IsRefused && _failedUploads < MaxFailedUploads;
 
@@ -130,6 +132,7 @@ internal sealed partial class NodeArchive(
         var own = files!.FindAll(file => file.Prefix == _owner.Prefix);
         var segmentRevisions = own.Exists(file => file.IsSegment) ? listing.OwnSegments : new RevisionSpans([]);
         Ledger.EndListing(own, segmentRevisions);
+        Ledger.CheckLastFile(name => listing.Lacks(name) || listing.Incomplete.Exists(file => file.Name == name));
         ListedFiles = listsAll ? ListedFiles : listing.Count;
         _failedUploads = 0;
         _wasListed = true;
@@ -172,6 +175,11 @@ internal sealed partial class NodeArchive(
         _hasUploadEnded[name] = false;
         try
         {
+            if (schedule.IsArchive)
+            {
+                await Misdated.MarkIfNeededAsync(file, token);
+            }
+
             journal.Claim(file);
 
             // The expected length decides the size of an upload's parts, and some servers reject parts of unequal size.
@@ -187,6 +195,7 @@ internal sealed partial class NodeArchive(
             );
             file = file with { Bytes = bytes };
             journal.Confirm(file);
+            Misdated.Add(file);
             lock (_uploadsGate)
             {
                 Ledger.Add(file, backup.Header.Index);
@@ -299,6 +308,7 @@ internal sealed partial class NodeArchive(
             if (!file.IsUnreadable && !(file.Prefix == _owner.Prefix && _hasUploadEnded.ContainsKey(file.Name)))
             {
                 listing.Add(file);
+                Misdated.Add(file);
             }
         }
 

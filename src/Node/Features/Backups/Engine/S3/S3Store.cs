@@ -71,6 +71,13 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
                     (mayJump, repeatsLeft) = (false, fetched);
                 }
 
+                // A restore can't rely on the dates in an archive with this marker.
+                mayJump &= !(
+                    start is { KeepsFetched: true }
+                    && jumpedTo.Length == 0
+                    && each.Key.EndsWith($"/{MisdatedFiles.Marker}", StringComparison.Ordinal)
+                );
+
                 // KeepsFetched means that the caller also wants the old files that a page has anyway.
                 var isRepeated = repeatsLeft > 0;
                 var isWanted = !isRepeated && (start is { KeepsFetched: true } || !IsTooOld(each.Key));

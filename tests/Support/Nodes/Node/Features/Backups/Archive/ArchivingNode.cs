@@ -32,7 +32,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
 
     public BackupReport Report => node.Backups.Report!;
 
-    public static async Task<ArchivingNode> CreateAsync(History? history = null) =>
+    public static async Task<ArchivingNode> CreateAsync(History? history = null, TimeProvider? time = null) =>
         new(
             await TestNode.LeaderAsync(
                 history: history,
@@ -42,7 +42,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
                     made.Consensus.HistoryId = (history ?? TestNode.History).ClusterId;
                 },
                 // The tests compare the times of backups with those of files, of S3 servers and of the restore command.
-                time: TimeProvider.System
+                time: time ?? TimeProvider.System
             )
         );
 
