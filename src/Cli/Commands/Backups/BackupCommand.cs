@@ -148,10 +148,7 @@ internal static class BackupCommand
                 "Skips the rows of sharded tables, for when they do not fit on one node. Load them later with "
                 + "'backup load'.",
         };
-        var deadlines = new Option<bool>("--keep-deadlines")
-        {
-            Description = "Lets rows and leases expire at their original times, instead of restarting each ttl.",
-        };
+        var deadlines = KeepDeadlinesOption();
         var raise = new RevisionOptions();
         var replaces = ReplaceSiteOption();
         var command = new Command(
@@ -220,6 +217,12 @@ internal static class BackupCommand
             Description =
                 "The new cluster replaces the site that was backed up, and connects to the other sites when it "
                 + "starts. Default: it waits for 'raftctl site name', because it may be a copy for a test.",
+        };
+
+    internal static Option<bool> KeepDeadlinesOption() =>
+        new("--keep-deadlines")
+        {
+            Description = "Lets rows and leases expire at their original times, instead of restarting each ttl.",
         };
 
     /// <summary>

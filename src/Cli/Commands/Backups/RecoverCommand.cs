@@ -28,6 +28,7 @@ internal static class RecoverCommand
                 + "commas. INDEX:COUNT states how many revisions it had.",
             HelpName = "index",
         };
+        var deadlines = BackupCommand.KeepDeadlinesOption();
         var raise = new RevisionOptions();
         var replaces = BackupCommand.ReplaceSiteOption();
         var command = new Command(
@@ -47,6 +48,7 @@ internal static class RecoverCommand
             data,
             accept,
             skip,
+            deadlines,
             raise.Raise,
             raise.Keep,
             replaces,
@@ -68,6 +70,7 @@ internal static class RecoverCommand
                                     ? [skip.Name, string.Join(',', entries)]
                                     : []
                             ),
+                            .. (string[])(context.Parsed.GetValue(deadlines) ? [deadlines.Name] : []),
                             .. raise.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ]

@@ -19,7 +19,7 @@ internal static class RecoverCommand
     public const string Help = """
         raftcluster-node recover: turns a surviving data directory into a one-member cluster after permanent quorum loss
 
-        Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
+        Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss] [--keep-deadlines]
                    [--skip-entry N[,N …]] [--raise-revision | --keep-revision] [--replace-site] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data directory holds, and changes nothing.
@@ -30,6 +30,7 @@ internal static class RecoverCommand
         Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
+        --keep-deadlines lets rows and leases expire at their original times, instead of restarting each ttl.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 shown or done, 2 usage, 3 the directories can't be used, 5 disk error, 6 disk full.
         """;
@@ -39,7 +40,15 @@ internal static class RecoverCommand
         var arguments = OfflineArguments.Read(
             words,
             options: ["--data", Skip],
-            switches: [Accept, "--json", SiteReplacement.Option, RevisionRaise.Raise, RevisionRaise.Keep],
+            switches:
+            [
+                Accept,
+                "--json",
+                SiteReplacement.Option,
+                RevisionRaise.Raise,
+                RevisionRaise.Keep,
+                RestoredDeadlines.Option,
+            ],
             out var problem
         );
         if (arguments.Help)
@@ -122,6 +131,7 @@ internal static class RecoverCommand
         {
             RaisesRevision = raises,
             Skips = skips,
+            KeepsDeadlines = arguments.Has(RestoredDeadlines.Option),
             ReplacesSite = arguments.Has(SiteReplacement.Option),
         };
         var acceptsDataLoss = arguments.Has(Accept);
@@ -211,7 +221,8 @@ internal static class RecoverCommand
         foreach (var table in trial.EmptiedTables)
         {
             yield return $"the leaderless table {table} will be empty, because the revision that created it may have "
-                + $"shifted. To try another number of revisions, use {Skip} ENTRY:COUNT";
+                + $"shifted. To try another number of revisions, use {Skip} ENTRY:COUNT. Otherwise each node saves "
+                + "the table's rows in a file leaderless.lost-*.json, which 'raftctl import' writes back";
         }
     }
 

@@ -54,6 +54,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// <summary>Whether the new cluster replaces the site that the old one was, and resumes its links.</summary>
     public bool ReplacesSite { get; init; }
 
+    /// <summary>Whether rows and leases expire at their original times, instead of getting a whole TTL again.</summary>
+    public bool KeepsDeadlines { get; init; }
+
     /// <summary>That site; null before the recovery, and if the cluster had no links.</summary>
     public RestoredSite? Site { get; private set; }
 
@@ -156,6 +159,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             return $"{Newest.Path} has the newest log, but as a read replica it lacks the leaderless tables that "
                 + $"{voter.Path} has. Leave the read replicas out of --data, which loses the newer entries. To "
                 + "get their rows, recover the replica's directory alone as another cluster, and export them";
+        }
+
+        if (KeepsDeadlines && !Writable.At(Newest.Members?.StateVersion ?? 0).LeaseCheckpoints)
+        {
+            return $"{RestoredDeadlines.Option} needs state version {EntryFormats.OfLeaseCheckpoints}, because an "
+                + "older cluster saves no deadlines";
         }
 
         return Diverged is []
@@ -351,7 +360,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// would reuse. So this then raises the revision if <paramref name="raises"/> is set, and otherwise adds an offset
     /// to new lease ids and fences. Returns the raised revision, or null.
     /// </summary>
-    private static async Task<long?> ForkAsync(
+    private async Task<long?> ForkAsync(
         SurvivingFolder chosen,
         NodeIdentity identity,
         RecoveryTrial trial,
@@ -379,7 +388,13 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         }
 
         var stateVersion = storage.Newest.Configuration.StateVersion;
-        return await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
+        var raisedTo = await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
+        if (KeepsDeadlines)
+        {
+            await RestoredDeadlines.KeepAsync(storage.Rows, storage.Log, identity.Epoch, now);
+        }
+
+        return raisedTo;
     }
 
     private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>

@@ -38,6 +38,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 {
     private readonly string _scratch = CreateScratch(sources[0].Path);
 
+    // The revisions that have created leaderless tables, even if those were dropped again.
+    private readonly HashSet<long> _leaderlessIds = [];
+
     /// <summary>The folder with the rows after the last entry.</summary>
     public string Rows => Path.Combine(_scratch, "rows");
 
@@ -185,10 +188,11 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         var later = new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).ToList();
         if (later.Count > 0 && rows.Applied.Index == Chosen.Last.Index)
         {
-            // A replica knows a table by the revision that created it. If the nodes have served exactly these, no
-            // number has shifted, and no table can get the rows of another.
+            // A replica knows a table by the revision that created it. If the nodes have served exactly these, apart
+            // from dropped ones, no number has shifted, and no table can get the rows of another.
             var served = sources.SelectMany(folder => new ServedTables(folder.Path).After(Fork)).ToHashSet();
-            Fork = served.SetEquals(later.Select(table => table.Created)) ? served.Max() : Fork;
+            var isUnshifted = served.IsSubsetOf(_leaderlessIds) && later.All(table => served.Contains(table.Created));
+            Fork = isUnshifted ? served.Max() : Fork;
         }
 
         EmptiedTables = [.. later.Where(table => table.Created > Fork).Select(table => table.Name)];
@@ -214,6 +218,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     {
         failures = 0;
         using var rows = RowStore.Open(folder);
+        var tables = folder == Rows && skips.Count > 0 ? new TableRouter(rows) : null;
         foreach (var entry in log.Read(rows.Applied.Index, last))
         {
             try
@@ -222,6 +227,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
                 var outcomes = rows.Apply(entry.Index, entry.Term, payload);
                 failures += outcomes.Count(HasFailed);
                 evidence?.Add(rows, payload.Span, outcomes);
+                _leaderlessIds.UnionWith(tables?.Leaderless.Select(table => table.Created) ?? []);
             }
             catch (Exception broken) when (broken is not StorageException)
             {

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -7,8 +8,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Carries the deadlines of leases into a restored cluster's epoch, and counts the time since the backup against them.
-/// Times are in milliseconds.
+/// Carries the deadlines of leases into the epoch of a restored or recovered cluster, and counts the time since the
+/// backup or the last log entry against them. Times are in milliseconds.
 /// </summary>
 internal static class RestoredDeadlines
 {
@@ -24,19 +25,49 @@ internal static class RestoredDeadlines
     public static AppliedPosition Keep(string folder, BackupChain chain, AppliedPosition reached, DateTimeOffset now)
     {
         using var rows = RowStore.Open(folder);
-        using var view = rows.Read();
-        var (last, saved) = (chain.Last, LeaseClock.Of(view));
+        var last = chain.Last;
 
         // Only the full backup has deadlines. Later files show no renewals, only that a lease still existed.
         var savedAt = chain.Backups[0].Header.CreatedAt.ToUnixTimeMilliseconds();
         var aliveAt = reached.Revision == last.Revision ? last.CreatedAt.ToUnixTimeMilliseconds() : reached.Time / 1000;
-        var elapsed = Math.Max(now.ToUnixTimeMilliseconds(), aliveAt) - savedAt;
-        var clock = saved with
+        foreach (var checkpoint in Checkpoints(rows, oldEpochs: [last.Epoch], savedAt, aliveAt, now))
         {
-            Epoch = last.Epoch + 1,
-            Term = Math.Max(1, rows.Applied.Term),
-            Ms = saved.Ms + elapsed,
-        };
+            RevisionRaise.Apply(rows, [checkpoint]);
+        }
+
+        return rows.Applied;
+    }
+
+    /// <summary>Saves a deadline for each lease, after the rows have applied their whole log.</summary>
+    public static async Task KeepAsync(RowStore rows, IRaftLog log, int newEpoch, DateTimeOffset now)
+    {
+        // Each interrupted recovery has added an epoch, and may have carried only some deadlines into it.
+        var endedAt = rows.Applied.Time / 1000;
+        foreach (var checkpoint in Checkpoints(rows, [.. Enumerable.Range(1, newEpoch - 1)], endedAt, endedAt, now))
+        {
+            await RevisionRaise.AppendAsync(rows, log, [checkpoint]);
+        }
+    }
+
+    /// <param name="oldEpochs">The epochs whose deadlines count. The new one follows the last.</param>
+    /// <param name="savedAt">Up to this time, the rows show every renewal.</param>
+    /// <param name="aliveAt">When their leases were last known to exist.</param>
+    private static IEnumerable<byte[]> Checkpoints(
+        RowStore rows,
+        int[] oldEpochs,
+        long savedAt,
+        long aliveAt,
+        DateTimeOffset now
+    )
+    {
+        using var view = rows.Read();
+        var saved = LeaseClock.Of(view);
+
+        // A repeated recovery must not count the same time twice. The sequence number only has to rise, so it also
+        // records up to which time an earlier run has counted.
+        var countedUntil = Math.Max(savedAt, saved.Sequence);
+        var until = Math.Max(now.ToUnixTimeMilliseconds(), Math.Max(aliveAt, countedUntil));
+        var clock = new LeaseClock(oldEpochs[^1] + 1, Math.Max(1, rows.Applied.Term), until, OnLeaseClock(until));
 
         // Shared rows have deadlines of their own, which other sites may have extended.
         var shared = ExpiryLeases
@@ -51,19 +82,18 @@ internal static class RestoredDeadlines
         foreach (var some in deadlines.Chunk(DeadlinesPerEntry))
         {
             clock = clock with { Sequence = clock.Sequence + 1 };
-            RevisionRaise.Apply(rows, [Notes.Encode(new LeaseCheckpoint(clock, some))]);
+            yield return Notes.Encode(new LeaseCheckpoint(clock, some));
         }
-
-        return rows.Applied;
 
         long DeadlineOf(long id, LeaseRecord lease)
         {
             var known =
-                LeaseCheckpoint.DeadlineOf(view, id, last.Epoch)
+                oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch))
                 ?? (OnLeaseClock(Math.Max(savedAt, lease.Created / 1000)) + lease.TtlMs);
-            return known + MaxExpiryDelay < OnLeaseClock(aliveAt) ? OnLeaseClock(aliveAt) + lease.TtlMs : known;
+            var wasRenewed = aliveAt > savedAt && known + MaxExpiryDelay < OnLeaseClock(aliveAt);
+            return wasRenewed ? OnLeaseClock(aliveAt) + lease.TtlMs : known;
         }
 
-        long OnLeaseClock(long time) => saved.Ms + time - savedAt;
+        long OnLeaseClock(long time) => saved.Ms + time - countedUntil;
     }
 }

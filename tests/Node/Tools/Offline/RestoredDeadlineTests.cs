@@ -1,3 +1,6 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Tools.Offline;
@@ -56,5 +59,38 @@ public sealed class RestoredDeadlineTests
             Enumerable.Range(1, 4).Select(id => LeaseCheckpoint.DeadlineOf(rows, id, epoch: 2) / Minute)
         );
         Assert.InRange(LeaseClock.Of(rows).Ms, 181 * Minute, long.MaxValue);
+    }
+
+    [Fact]
+    public async Task Recovery_keeps_deadlines_and_counts_the_outage_only_once()
+    {
+        using var folder = new TemporaryFolder();
+        var data = folder.Sub("n1");
+        await LostCluster.MakeAsync(data, "n1", term: 1, entries: 0);
+        await using (var old = await NodeStorage.OpenAsync(data, LostCluster.Members))
+        {
+            // The last entry is from the start of 1970, at minute 100 of the lease clock.
+            var grant = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(60 * Minute, null)));
+            var clock = new LeaseClock(Epoch: 1, Term: 1, Sequence: 1, 100 * Minute);
+            await RevisionRaise.AppendAsync(old.Rows, old.Log, [grant, grant]);
+            await RevisionRaise.AppendAsync(old.Rows, old.Log, [Notes.Encode(new(clock, [new(1, 1, 130 * Minute)]))]);
+        }
+
+        string[] words = ["--data", data, "--i-accept-data-loss", "--keep-deadlines"];
+        Assert.Equal(3, await RecoverCommand.RunAsync(words, TextWriter.Null, TextWriter.Null));
+        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(EntryCodec.Format);
+        ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(2, 1, members));
+
+        for (var epoch = 2; epoch <= 3; epoch++)
+        {
+            var outage = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+            Assert.Equal(0, await RecoverCommand.RunAsync(words, TextWriter.Null, TextWriter.Null));
+
+            await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
+            using var rows = recovered.Rows.Read();
+            Assert.Equal(130 * Minute, LeaseCheckpoint.DeadlineOf(rows, 1, epoch));
+            Assert.InRange(LeaseCheckpoint.DeadlineOf(rows, 2, epoch) ?? 0, 159 * Minute, 161 * Minute);
+            Assert.InRange(LeaseClock.Of(rows).Ms, outage, outage * 3 / 2);
+        }
     }
 }

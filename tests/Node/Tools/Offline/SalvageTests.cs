@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
@@ -180,6 +181,32 @@ public sealed class SalvageTests : IDisposable
         Assert.Contains(report, (await RunAsync(["--skip-entry", skip])).Said, StringComparison.Ordinal);
         await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Equal((balance, null), (recovered.Rows.Value("balance"), recovered.Rows.Value("note")));
+    }
+
+    [Theory, InlineData("1:1", 4), InlineData("1:2", 0)]
+    public async Task Dropped_leaderless_table_does_not_empty_the_later_ones(string skip, long fork)
+    {
+        const string Definition = """{"key":"given","leaderless":{}}""";
+        var data = Folders[0];
+        await LostCluster.MakeAsync(data, "n1", term: 1, entries: 1);
+        await using (var storage = await NodeStorage.OpenAsync(data, LostCluster.Members, false, SegmentBytes))
+        {
+            storage.Folders.EndRebuild();
+            Append(Entries.Put("gone", Definition, table: SystemTables.Tables));
+            Append(Entries.Delete("gone", table: SystemTables.Tables));
+            Append(Entries.Put("kept", Definition, table: SystemTables.Tables));
+            Assert.True(await storage.Log.SyncAsync(4));
+
+            void Append(Command command) => storage.Log.Append(1, LogEntryKind.Command, Entries.Entry(2, command));
+        }
+
+        Directory.CreateDirectory(Path.Combine(data, LocalReplica.FolderName));
+        new ServedTables(data).Add([2, 4]);
+
+        var (_, said) = await RunAsync(["--skip-entry", skip]);
+
+        Assert.Equal(fork, Ancestry.Load(data)!.Ancestors[0].Fork);
+        Assert.Equal(fork == 0, said.Contains("table kept will be empty", StringComparison.Ordinal));
     }
 
     [Fact]
