@@ -43,6 +43,9 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// </summary>
     public Action<string>? Starting { get; init; }
 
+    /// <inheritdoc cref="IConsensus.TryContain"/>
+    public Func<StorageException, bool> TryContain { get; set; } = static _ => false;
+
     /// <summary>Makes this the process-wide instance. Until then, a failure ends no process.</summary>
     public void UseForProcess() => _ofProcess = this;
 
@@ -87,6 +90,12 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// <returns>What happens next: the declared action, unless the failure is fatal, as one of storage is.</returns>
     public OnFailure Report(string name, OnFailure declared, Exception failure)
     {
+        // This is no bug of the task, and has a log line and an alert of its own.
+        if (declared != OnFailure.EndNode && failure is StorageException corrupt && TryContain(corrupt))
+        {
+            return declared;
+        }
+
         Interlocked.Increment(ref _ofTasks);
         return Handle("background task", name, declared, failure);
     }

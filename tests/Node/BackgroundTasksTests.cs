@@ -2,6 +2,7 @@ using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Node.Http;
@@ -52,6 +53,35 @@ public sealed class BackgroundTasksTests
 
         Assert.Equal(ExitCode.DiskFull, Assert.Single(tasks.Stops).Code);
         Assert.Equal(1, tasks.Starts["loop"]);
+    }
+
+    [Fact]
+    public async Task Contained_corruption_ends_the_node_only_from_a_vital_task()
+    {
+        using var tasks = new TestTasks();
+        tasks.Owner.TryContain = _ => true;
+        var corrupt = new StorageException("rows", StorageFault.Corrupt, "a block is corrupt");
+
+        await BackgroundTasks.RunAsync("job", OnFailure.Log, _ => Task.FromException(corrupt), Cancellation);
+        await BackgroundTasks.RunAsync("vital", OnFailure.EndNode, _ => Task.FromException(corrupt), Cancellation);
+
+        Assert.Contains("'vital'", Assert.Single(tasks.Stops).Why, StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData(true, 0), InlineData(false, 1)]
+    public async Task Flush_of_corrupt_leaderless_rows_spares_the_only_voter(bool isOnlyVoter, int exits)
+    {
+        using var tasks = new TestTasks();
+        using var folder = new TemporaryFolder();
+        var failures = new List<StorageException>();
+        tasks.Owner.TryContain = _ => isOnlyVoter;
+        await using var replica = LocalReplica.Open(folder.Path, failures.Add);
+        Assert.True(replica.Files.FlushAndTruncateLog());
+
+        File.Delete(Path.Combine(folder.Path, LocalReplica.FolderName, "rows", "CURRENT"));
+
+        Assert.False(replica.Files.FlushAndTruncateLog());
+        Assert.Equal(exits, failures.Count);
     }
 
     [Fact]

@@ -98,7 +98,16 @@ internal sealed partial class LogCompactor(
 
     private void TakeSnapshot()
     {
-        machine.Flush();
+        try
+        {
+            machine.Flush();
+        }
+        catch (StorageException corrupt) when (TaskFailures.Current.TryContain(corrupt))
+        {
+            // The log has the only copy of the newest rows, so all of it stays.
+            return;
+        }
+
         var persisted = machine.Persisted;
 
         // Entries that are not in the flushed rows stay. A tail stays for absent followers, unless the disk is low.

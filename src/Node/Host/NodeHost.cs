@@ -174,6 +174,7 @@ internal sealed partial class NodeHost(
             );
             await using var leaderless = CreateLeaderlessNode(store, space, consensus, connections);
             consensus.WatchOtherWrites(() => leaderless.IsWriting || audit.IsWriting);
+            TaskFailures.Current.TryContain = consensus.TryContain;
             consensus.ScrubAlso(() => leaderless.Files);
             await using var files = new FileWatch(
                 folder,

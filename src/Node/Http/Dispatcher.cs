@@ -232,6 +232,13 @@ internal sealed class Dispatcher(HttpServices api)
     private static ValueTask RejectAsInternalAsync(Call call, string detail)
     {
         call.Etcd = call.Etcd is var (method, _) ? (method, StatusCode.Internal) : null;
+        if (call.Etcd is null && call.Response.BodyWriter is { CanGetUnflushedBytes: true, UnflushedBytes: > 0 })
+        {
+            // Kestrel can't take back what was written, and would send the error without its body.
+            call.Abort();
+            return default;
+        }
+
         return call.RejectAsync(
             new Problem(ProblemCode.Internal, $"{detail}; see the node's log for details")
             {

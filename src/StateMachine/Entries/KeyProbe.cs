@@ -17,6 +17,10 @@ public static class KeyProbe
 
     public static byte[] Encode(IdempotencyOptions key) => EntryCodec.EncodeInEnvelope(key, [], _transaction);
 
+    /// <summary>Whether an encoded transaction is a probe.</summary>
+    public static bool IsProbe(ReadOnlySpan<byte> transaction) =>
+        transaction.EndsWith(_transaction.AsSpan(EntryCodec.LengthPrefix));
+
     /// <summary>The idempotency key of an encoded transaction, the same for all attempts; null for none.</summary>
     public static IdempotencyOptions? KeyOf(ReadOnlySpan<byte> transaction)
     {

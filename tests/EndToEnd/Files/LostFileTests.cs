@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using RaftCluster.Node;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
@@ -86,16 +87,7 @@ public sealed class LostFileTests : ClusterTests
     [Fact, Long]
     public async Task Read_of_a_corrupt_row_fails_alone_and_stops_writes()
     {
-        var random = new Random(1);
-        foreach (var key in (string[])["a", "b", "c", "d", "e"])
-        {
-            Assert.Equal(201, (await Only.Client.PutAsync(key, random.GetHexString(50_000))).Status);
-        }
-
-        await Only.StopAsync();
-        Only.Start();
-        await Only.ReadyAsync();
-        BitRot.FlipRows(Path.Combine(Data, "store"), 0.5);
+        await CorruptMiddleRowAsync();
 
         Assert.Equal(500, (await Only.Client.GetAsync("c")).Status);
         Assert.Equal(200, (await Only.Client.GetAsync("a")).Status);
@@ -103,6 +95,35 @@ public sealed class LostFileTests : ClusterTests
         Assert.Equal("internal", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv?start=c", null)).Code);
         await Only.SaysAsync("(scrub) found");
         Assert.Equal("too-few-copies", (await Only.Client.PutAsync("f", "1")).Code);
+        Assert.Equal("too-few-copies", (await Only.Client.PutAsync("f", "1", ("Idempotency-Key", "new"))).Code);
+    }
+
+    [Fact, Long]
+    public async Task Lists_and_feeds_that_reach_a_corrupt_row_end_with_its_error()
+    {
+        await CorruptMiddleRowAsync();
+        var lines = ("Accept", "application/x-ndjson");
+
+        var feed = await Only.Client.SendAsync(HttpMethod.Get, "/v1/changes?from=0", null, lines);
+
+        var events = feed.Text.TrimEnd().Split('\n').Select(line => JsonNode.Parse(line)!).ToList();
+        Assert.Equal(("error", "internal"), ((string?)events[^1]["event"], (string?)events[^1]["code"]));
+        Assert.Equal("internal", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv", null)).Code);
+        Assert.Equal("internal", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv", null, lines)).Code);
+        Assert.Equal(200, (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv?start=e", null, lines)).Status);
+    }
+
+    [Fact, Long]
+    public async Task Task_that_reads_a_corrupt_row_leaves_the_only_voter_running()
+    {
+        await CorruptMiddleRowAsync("--scrub-interval", "off");
+
+        var defined = await Only.Client.SendAsync(HttpMethod.Put, "/v1/subscriptions/all", """{"from":0}""");
+
+        Assert.Equal(201, defined.Status);
+        await Only.SaysAsync("a read found corruption");
+        await Only.SaysAsync("(scrub) found");
+        Assert.Equal(200, (await Only.Client.GetAsync("a")).Status);
     }
 
     [Fact, Long]
@@ -140,6 +161,8 @@ public sealed class LostFileTests : ClusterTests
             status,
             (await Only.Client.SendAsync(HttpMethod.Get, $"{KnownRows.Table}/rows/before", null)).Status
         );
+        var saved = string.Concat(Directory.GetFiles(Data, "leaderless.lost-*.json").Select(File.ReadAllText));
+        Assert.Equal(status == 404, saved.Contains("before", StringComparison.Ordinal));
     }
 
     [Fact, Long]
@@ -215,6 +238,20 @@ public sealed class LostFileTests : ClusterTests
         await Only.ReadyAsync();
 
         Assert.Equal(foreign, all.Where(name => Directory.Exists(Path.Combine(Data, name))));
+    }
+
+    private async Task CorruptMiddleRowAsync(params string[] options)
+    {
+        var random = new Random(1);
+        foreach (var key in (string[])["a", "b", "c", "d", "e"])
+        {
+            Assert.Equal(201, (await Only.Client.PutAsync(key, random.GetHexString(50_000))).Status);
+        }
+
+        await Only.StopAsync();
+        Only.StartWith(options is [] ? Options : options);
+        await Only.ReadyAsync();
+        BitRot.FlipRows(Path.Combine(Data, "store"), 0.5);
     }
 
     private async Task<KnownRows> WriteAsync()

@@ -245,8 +245,10 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private bool ReadBatch()
     {
         bool hasMore;
-        using (var view = Dropped.Read(_lastMarked + 1))
+        try
         {
+            using var view = Dropped.Read(_lastMarked + 1);
+
             // After a gap the hub has restarted at a later revision, and the caller reads again from there.
             if (_lastMarked + 1 < view.OldestRevision)
             {
@@ -255,6 +257,12 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             }
 
             hasMore = MarkAndRender(view);
+        }
+        catch (StorageException corrupt) when (_consensus.TryContain(corrupt))
+        {
+            // The readers continue from the store, where each gets the error itself.
+            ResetReaders(next: Store.Applied.Revision + 1);
+            return false;
         }
 
         Volatile.Write(ref _reached, _lastMarked);

@@ -128,6 +128,9 @@ internal sealed class Feed : IDisposable
         return _rows is null ? _cursor.ReadAsync(_events, cancellation) : ReadRowsAsync(output, _rows, cancellation);
     }
 
+    /// <summary>Completes the event of initial rows that a failed read has begun.</summary>
+    public void EndRows(IFeedOutput output) => _rows?.EndEvent(output);
+
     /// <summary>Waits until there may be more, or until <see cref="Wake"/>.</summary>
     public ValueTask WaitAsync() => _cursor.WaitAsync();
 

@@ -143,7 +143,7 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
         }
     }
 
-    private void EndEvent(IFeedOutput output)
+    public void EndEvent(IFeedOutput output)
     {
         if (_open is not null)
         {

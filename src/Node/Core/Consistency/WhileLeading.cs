@@ -73,7 +73,7 @@ internal static class WhileLeading
         {
             await serve(term, leadershipEnded);
         }
-        catch (StorageException failed)
+        catch (StorageException failed) when (!TaskFailures.Current.TryContain(failed))
         {
             fail(failed);
         }

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -40,7 +41,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         while (!call.Aborted.IsCancellationRequested)
         {
             var writtenBefore = writer.Written;
-            var step = await feed.ReadAsync(writer, call.Aborted);
+            var step = await ReadAsync();
             // A filter may skip most changes, so the scan counts if it cost more than the bytes that were written.
             call.Account?.Charge(Limit.ReadBytes, Math.Max(writer.Written - writtenBefore, feed.ScanCost));
             if (step == FeedStep.Compacted && writer.Written == 0)
@@ -91,6 +92,23 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             {
                 return;
             }
+        }
+    }
+
+    private async ValueTask<FeedStep> ReadAsync()
+    {
+        try
+        {
+            return await feed.ReadAsync(writer, call.Aborted);
+        }
+        catch (StorageException corrupt)
+            when (writer.Events > 0
+                && feed is { Next: > 0, IsInsideTransaction: false }
+                && call.Api.Consensus.TryContain(corrupt)
+            )
+        {
+            // The client gets the intact events, and the error when it asks for the next batch.
+            return FeedStep.AtEnd;
         }
     }
 

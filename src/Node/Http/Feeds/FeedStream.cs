@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Changes;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Http.Feeds;
 
@@ -31,6 +32,22 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
 
     /// <summary>Runs until the reader disconnects or can't keep up, or the node stops or withdraws.</summary>
     public async ValueTask RunAsync()
+    {
+        try
+        {
+            await FollowAsync();
+        }
+        catch (StorageException corrupt)
+            when (!feed.IsInsideTransaction && !writer.HasChangesOnly && call.Api.Consensus.TryContain(corrupt))
+        {
+            feed.EndRows(writer);
+            const string detail = "the feed failed because it read corrupt data; see the node's log for details";
+            writer.Error(call, new Problem(ProblemCode.Internal, detail), _hub.Store.Applied.Revision);
+            await SendLastAsync();
+        }
+    }
+
+    private async ValueTask FollowAsync()
     {
         var interval = _hub.Limits.ProgressInterval;
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);

@@ -115,7 +115,17 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
         // The pace gives a long read time slices on separate threads, so that it does not hold up other requests.
         var pace = call.BeginRead();
         // JSON lines can carry the next page's token only in a header, so it must be found before any row is sent.
-        if (isJsonLines && rangeQuery.Limit is { } limit)
+        // If rows are known to be corrupt, the same pass reaches them while an error can still be sent.
+        var isCorrupt = call.Api.Diagnosis.Metrics.Consensus.CorruptOnlyRows is not null;
+        var rowsToCheck = rangeQuery.Limit switch
+        {
+            not null when isJsonLines => rangeQuery.Limit,
+            _ when !isCorrupt => null,
+            null => int.MaxValue,
+            // Such a page can end early once it has a row.
+            _ => 0,
+        };
+        if (rowsToCheck is { } limit)
         {
             string? next = null;
             try
@@ -128,10 +138,13 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
                 throw;
             }
 
-            ReportScanned(call, scan);
-            if (next is not null)
+            if (isJsonLines)
             {
-                call.Response.Headers[HeaderNames.Next] = next;
+                ReportScanned(call, scan);
+                if (next is not null)
+                {
+                    call.Response.Headers[HeaderNames.Next] = next;
+                }
             }
         }
 

@@ -164,7 +164,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         {
             // The node is stopping, or no longer leads.
         }
-        catch (StorageException failed)
+        catch (StorageException failed) when (!_consensus.TryContain(failed))
         {
             _fail(failed);
         }

@@ -86,7 +86,10 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     public void Fail(StorageException failure)
     {
         LogFailure(node.Log, failure);
-        node.Consensus.Fail(failure);
+        if (!node.Consensus.TryContain(failure))
+        {
+            node.Consensus.Fail(failure);
+        }
     }
 
     /// <summary>Logs a warning about effects that only the application can know to be intended.</summary>

@@ -2,6 +2,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -78,11 +79,20 @@ internal static class LeaderlessRowsEndpoint
                 break;
             }
 
-            if (await scan.FetchAsync() is not null)
+            try
             {
-                // Part of the response is already sent, so aborting is the only way to report the error.
-                call.Abort();
-                return;
+                if (await scan.FetchAsync() is not null)
+                {
+                    // Part of the response is already sent, so aborting is the only way to report the error.
+                    call.Abort();
+                    return;
+                }
+            }
+            catch (StorageException corrupt) when (scan.CanEndEarly && call.Api.Consensus.TryContain(corrupt))
+            {
+                // The client gets the error when it asks for the next page.
+                scan.EndEarly(revision);
+                break;
             }
         }
 

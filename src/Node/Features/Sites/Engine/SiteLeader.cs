@@ -164,7 +164,7 @@ internal sealed class SiteLeader(
                 // The leadership is ending, or a proposal has failed, which LocalSite reports as a LinkException. The
                 // next iteration, or the next leader, tries again.
             }
-            catch (StorageException failed)
+            catch (StorageException failed) when (!local.Consensus.TryContain(failed))
             {
                 // A node whose row store has failed must exit.
                 local.Consensus.Fail(failed);

@@ -85,7 +85,7 @@ internal sealed class SiteLink
                 // The page has a delta: the difference from an earlier state of a row, which this site lacks. That is
                 // no fault. Step 5 has told the cursor to request that page with whole rows.
             }
-            catch (StorageException failed)
+            catch (StorageException failed) when (!_local.Consensus.TryContain(failed))
             {
                 // A node whose row store has failed must exit.
                 _local.Consensus.Fail(failed);

@@ -3,6 +3,7 @@ using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -363,11 +364,14 @@ internal sealed class Subscription : IDeliveries
             {
                 await Task.Run(work, CancellationToken.None);
             }
-            catch (StateMachine.Storage.StorageException failed)
+            catch (StorageException failed) when (!_services.Consensus.TryContain(failed))
             {
                 _services.Consensus.Fail(failed);
             }
-            catch (Exception failure) when (TaskFailures.IsContained(failure) && failure is not OutOfMemoryException)
+            catch (Exception failure)
+                when (failure is StorageException
+                    || (TaskFailures.IsContained(failure) && failure is not OutOfMemoryException)
+                )
             {
                 awaitsResume = _services.Failures.Report(Name, failure).IsRepeated;
                 if (awaitsResume)

@@ -45,6 +45,7 @@ internal sealed class NodeClient(Uri url) : IDisposable
                 || target.StartsWith("/v1/issuers/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/tables/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/sites/", StringComparison.Ordinal)
+                || target.StartsWith("/v1/subscriptions/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/tokens/", StringComparison.Ordinal)
             )
             {

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine;
@@ -124,7 +125,7 @@ internal sealed class ReplicaFiles : ILoggedStore, IAsyncDisposable
         {
             return read(Store, storageKey);
         }
-        catch (StorageException failed)
+        catch (StorageException failed) when (!TaskFailures.Current.TryContain(failed))
         {
             _onFailure(failed);
             throw;
@@ -158,7 +159,8 @@ internal sealed class ReplicaFiles : ILoggedStore, IAsyncDisposable
         Store.Apply(index, bytes);
     }
 
-    public void FlushAndTruncateLog()
+    /// <returns>False if the store is corrupt, and this node continues because it is the only voter.</returns>
+    public bool FlushAndTruncateLog()
     {
         try
         {
@@ -173,12 +175,18 @@ internal sealed class ReplicaFiles : ILoggedStore, IAsyncDisposable
                 }
 
                 _log.DropBefore(persisted + 1);
+                return true;
             }
         }
         catch (StorageException failed)
         {
-            // This ends the process.
-            _onFailure(failed);
+            if (!TaskFailures.Current.TryContain(failed))
+            {
+                // This ends the process.
+                _onFailure(failed);
+            }
+
+            return false;
         }
     }
 

@@ -90,12 +90,10 @@ internal sealed class SpaceReclaimer
         }
 
         // A flush that hits a full disk is fatal to the store.
-        if (!replica.Files.Store.CanFlush(options.FreeBytes()))
+        if (!replica.Files.Store.CanFlush(options.FreeBytes()) || !replica.Files.FlushAndTruncateLog())
         {
             return false;
         }
-
-        replica.Files.FlushAndTruncateLog();
 
         // The flush has dealt only with the removed keys. The other garbage counts until a rewrite has finished.
         var afterFlush = _garbageAtLastReclaim with
