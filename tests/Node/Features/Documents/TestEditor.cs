@@ -12,6 +12,12 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
 
     public UpdateOutline State { get; } = Updates.Nothing();
 
+    /// <summary>What it sends when the node asks for its state, in place of its clocks.</summary>
+    public byte[]? Content { get; set; }
+
+    /// <summary>Runs once, when a long message has begun to arrive.</summary>
+    public Func<Task>? DuringLongMessage { get; set; }
+
     public string? Protocol => socket.SubProtocol;
 
     public string Reason => socket.CloseStatusDescription ?? "";
@@ -129,6 +135,11 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
         {
             part = await socket.ReceiveAsync(buffer, _limit.Token);
             whole.Write(buffer, 0, part.Count);
+            if (whole.Length > buffer.Length && DuringLongMessage is { } meanwhile)
+            {
+                DuringLongMessage = null;
+                await meanwhile();
+            }
         } while (!part.EndOfMessage);
 
         var message = part.CloseStatus is null ? EditorMessage.Read(whole.ToArray()) : null;
@@ -138,7 +149,7 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
         }
         else if (message is EditorMessage.SyncRequest asked)
         {
-            await SendAsync(Updates.Answer(State.Beyond(asked.Known)));
+            await SendAsync(Updates.Answer(Content ?? State.Beyond(asked.Known)));
         }
 
         return message;

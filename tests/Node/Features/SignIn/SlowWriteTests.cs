@@ -1,10 +1,11 @@
 using System.Net;
 using System.Text;
 using RaftCluster.Node.Features.Documents;
+using RaftCluster.Tests.Node.Features.Documents;
 
 namespace RaftCluster.Tests.Node.Features.SignIn;
 
-/// <summary>A write that began before its JWT expired may finish, and nothing else may.</summary>
+/// <summary>A write or a document's load that began before its JWT expired may finish, and nothing else may.</summary>
 public sealed class SlowWriteTests : SignInFixture
 {
     private const string Put = "{'then':[{'op':'put','table':'notes','key':'ada/a','value':{}}]}";
@@ -88,6 +89,36 @@ public sealed class SlowWriteTests : SignInFixture
         Assert.False(editor.TryTake(out _));
         editor.EndMessage();
         Assert.True(editor.IsClosed);
+    }
+
+    [Theory, Long]
+    [InlineData("{}", true)]
+    [InlineData("{'deny':['ada']}", false)]
+    public async Task Document_finishes_loading_only_if_the_jwt_just_expired(string issuer, bool loads)
+    {
+        await DefineAsync();
+        using var admin = await TestEditor.OpenAsync(Leader, "notes/ada/plan", token: Admin);
+
+        // The document is larger than the buffers of a connection, and no fold may shrink it.
+        admin.Content = Updates.Empty;
+        for (var client = 1; client <= 5; client++)
+        {
+            await admin.SaveAsync(Updates.Binary(client, 2_400_000));
+        }
+
+        using var editor = await TestEditor.ConnectAsync(Leader, "notes/ada/plan", Jwt());
+        editor.DuringLongMessage = async () =>
+        {
+            // The room checks its editors' tokens in the order of their arrival.
+            using var later = await TestEditor.ConnectAsync(Leader, "notes/ada/plan", Jwt());
+            await later.SaveAsync(Updates.Empty);
+            await DefineAsync(issuer);
+            Advance(TimeSpan.FromSeconds(70));
+            Assert.Equal(4401, await later.ClosedAsync());
+        };
+        await editor.SendAsync(Messages.OfSyncRequest(editor.State.Items));
+
+        Assert.Equal((4401, loads), (await editor.ClosedAsync(), editor.State.Covers(admin.State)));
     }
 
     [Fact]

@@ -83,7 +83,7 @@ internal static class DocumentRequests
 
         // A caller that may not write becomes a read-only editor. The callback repeats the check later, and returns why
         // the connection must be closed, or null.
-        var mayWrite = CheckAccess(Right.Write) is null && CheckQuota(request, name, bytes: 0) is null;
+        var mayWrite = CheckAccess(Right.Write) is null;
         editor = new Editor(
             mayWrite,
             () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null,
@@ -92,6 +92,7 @@ internal static class DocumentRequests
         {
             // A long message that has begun to arrive may finish, even if the token expires meanwhile.
             MayFinishMessage = () => mayWrite && CheckAccess(Right.Write, acceptsJustExpiredToken: true) is null,
+            MayFinishLoad = () => CheckAccess(Right.Read, acceptsJustExpiredToken: true) is null,
         };
         return mayWrite ? null : CheckAccess(Right.Read);
 
@@ -107,9 +108,7 @@ internal static class DocumentRequests
         }
     }
 
-    /// <summary>
-    /// Checks an edit against the caller's limit on stored bytes. An editor whose scope is full can only read.
-    /// </summary>
+    /// <summary>Checks an edit against the caller's limit on stored bytes.</summary>
     public static Problem? CheckQuota(RequestContext request, DocumentName name, long bytes) =>
         StoredBytes.AppliesTo(request)
             ? request.Node.StoredBytes.Check(request, [new(name.Table, name.Prefix(), bytes, Replaces: false)])
@@ -192,7 +191,7 @@ internal static class DocumentRequests
             problem.Code switch
             {
                 ProblemCode.Malformed => CloseReason.Rejected + 400,
-                ProblemCode.Unauthenticated => CloseReason.Rejected + 401,
+                ProblemCode.Unauthenticated => CloseReason.Unauthenticated,
                 ProblemCode.Forbidden or ProblemCode.ForeignOrigin => CloseReason.Rejected + 403,
                 ProblemCode.TableAbsent => CloseReason.Rejected + 404,
                 ProblemCode.TableConflict or ProblemCode.NotHome => CloseReason.Rejected + 409,

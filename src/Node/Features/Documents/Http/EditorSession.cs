@@ -54,14 +54,13 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                     // Wait until the caller's rate limits allow the message.
                     await EditorPacing.AdmitAsync(call, message is EditorMessage.SyncRequest, isClosed);
                     call.Account?.Charge(Limit.WriteBytes, reader.Length);
-                    if (message is EditorMessage.Edit)
+                    if (message is EditorMessage.Edit edit)
                     {
                         // The room checks tokens only periodically, and a revoked token must not write.
                         editor.CheckToken();
                         if (editor.MayWrite && DocumentRequests.CheckQuota(call, name, reader.Length) is { } full)
                         {
-                            editor.Close(new(CloseReason.Later, full.Detail));
-                            break;
+                            message = edit with { OverQuota = new(CloseReason.Later, full.Detail) };
                         }
                     }
 
@@ -122,7 +121,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
             _ = semaphore?.Release();
         }
 
-        await SendInChunksAsync(message);
+        await SendInChunksAsync(message, isLoad: true);
     }
 
     /// <returns>An empty array if the editor had to be closed.</returns>
@@ -154,14 +153,29 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         return message;
     }
 
-    private async ValueTask SendInChunksAsync(byte[] message)
+    private async ValueTask SendInChunksAsync(byte[] message, bool isLoad = false)
     {
-        for (var offset = 0; offset < message.Length && !editor.IsClosed; offset += ChunkSize)
+        for (var offset = 0; offset < message.Length; offset += ChunkSize)
         {
+            // A load that outlasts each JWT would start again forever. Its content is from before the close.
+            if (
+                editor.IsClosed
+                && !(
+                    isLoad
+                    && (await editor.Closed).Code == CloseReason.Unauthenticated
+                    && !call.Api.Feeds.IsStopping
+                    && editor.MayFinishLoad?.Invoke() == true
+                )
+            )
+            {
+                return;
+            }
+
             var length = Math.Min(ChunkSize, message.Length - offset);
             if (!await socket.SendAsync(message.AsMemory(offset, length), isLast: offset + length == message.Length))
             {
                 editor.Close(CloseReason.Slow);
+                return;
             }
         }
     }

@@ -14,6 +14,11 @@ internal sealed class EditorSocket : IDisposable
     /// <summary>The longest reason that fits into a WebSocket close frame (RFC 6455).</summary>
     private const int MaxReasonBytes = 123;
 
+    /// <summary>The slowest link for which <see cref="DrainAsync"/> waits, in bytes per second.</summary>
+    private const int MinRate = 4 << 10;
+
+    private const int MaxDrainSeconds = 300;
+
     private static readonly TimeSpan _minCloseTimeout = TimeSpan.FromSeconds(5);
 
     // For a request that got no slot in the budget of open requests, and so must not stay open for long.
@@ -23,6 +28,9 @@ internal sealed class EditorSocket : IDisposable
 
     // The last send that did not complete at once. The close frame must wait for it.
     private Task _sending = Task.CompletedTask;
+
+    private long _messageBytes;
+    private long _longestMessage;
 
     private EditorSocket(Call call, WebSocket socket)
     {
@@ -56,6 +64,12 @@ internal sealed class EditorSocket : IDisposable
     public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> chunk, bool isLast)
     {
         _call.ChargeResponse(chunk.Length);
+        _messageBytes += chunk.Length;
+        if (isLast)
+        {
+            (_longestMessage, _messageBytes) = (Math.Max(_longestMessage, _messageBytes), 0);
+        }
+
         var sending = Socket.SendAsync(chunk, WebSocketMessageType.Binary, isLast, CancellationToken.None);
         if (sending.IsCompletedSuccessfully)
         {
@@ -81,7 +95,10 @@ internal sealed class EditorSocket : IDisposable
             if (
                 await CompletesWithinAsync(_sending, stall)
                 && await CompletesWithinAsync(SendCloseAsync(Socket, closing), stall)
-                && await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : CloseTimeout)
+                && (
+                    await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : CloseTimeout)
+                    || (closing.Code == CloseReason.Unauthenticated && await DrainAsync(receiving))
+                )
             )
             {
                 return;
@@ -109,6 +126,19 @@ internal sealed class EditorSocket : IDisposable
     }
 
     public void Dispose() => Socket.Dispose();
+
+    /// <summary>
+    /// Waits longer for the editor's close frame. The document may still be in the network's buffers when a JWT
+    /// expires, and an abort would discard it.
+    /// </summary>
+    private async ValueTask<bool> DrainAsync(Task receiving)
+    {
+        var limit = TimeSpan.FromSeconds(Math.Min(_longestMessage / MinRate, MaxDrainSeconds));
+        await receiving
+            .WaitAsync(limit, _call.Api.Time, _call.Api.Health.Ending)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return receiving.IsCompletedSuccessfully;
+    }
 
     private async ValueTask<bool> CompletesWithinAsync(Task task, TimeSpan limit)
     {

@@ -13,6 +13,9 @@ internal sealed record CloseReason(int Code, string Reason)
     /// <summary>A permanent rejection has this code plus its HTTP status.</summary>
     public const int Rejected = 4000;
 
+    /// <summary>The token is unknown, revoked or expired.</summary>
+    public const int Unauthenticated = Rejected + 401;
+
     /// <summary>A normal close (code 1000): the editor has left.</summary>
     public static CloseReason Left { get; } = new(1000, "");
 

@@ -39,6 +39,7 @@ internal sealed class EditIntake(
         var message = new PendingMessage(editor, edit.Update, IsFold: isCompleteState)
         {
             IsCopy = FillsEmptyDocumentFromCopy(editor, edit),
+            OverQuota = edit.OverQuota,
         };
         if (isCompleteState)
         {

@@ -79,6 +79,9 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>Returns true if the token has only just expired, and is otherwise still valid for writing.</summary>
     public Func<bool>? MayFinishMessage { get; init; }
 
+    /// <summary>The same for reading.</summary>
+    public Func<bool>? MayFinishLoad { get; init; }
+
     /// <summary>The owner whose share of the node's memory it uses.</summary>
     public string? Owner => memory?.Owner;
 
