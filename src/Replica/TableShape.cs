@@ -38,7 +38,7 @@ internal sealed class TableShape
                 ColumnKind.Nearest(column.GetProperty("type").GetString()),
                 isNullable,
                 column.TryGetProperty("default", out var defaultValue) ? ConstantOf(defaultValue) : NullIf(isNullable),
-                IsMerged: column.TryGetProperty("merge", out _)
+                Merge: column.TryGetProperty("merge", out var merge) ? merge.ToString() : null
             );
         }
     }
@@ -66,7 +66,10 @@ internal sealed class TableShape
     }
 
     /// <summary>Whether the cluster combines concurrent changes of a column, as for a sum or a set.</summary>
-    public bool IsMerged(string column) => _columns?.GetValueOrDefault(column)?.IsMerged == true;
+    public bool IsMerged(string column) => _columns?.GetValueOrDefault(column)?.Merge is not null;
+
+    /// <summary>Whether a column is a sum, or may be one in a table that the device has not seen yet.</summary>
+    public bool MayBeSum(string column) => Text is Absent || _columns?.GetValueOrDefault(column)?.Merge is "sum";
 
     /// <summary>Fits a row from the feed to the current columns. Older nodes send rows as they are stored.</summary>
     /// <param name="stored">The row.</param>
@@ -140,7 +143,7 @@ internal sealed class TableShape
             _ => RowJson.BytesOf(json),
         };
 
-    private sealed record Column(ColumnKind Type, bool IsNullable, byte[]? Default, bool IsMerged)
+    private sealed record Column(ColumnKind Type, bool IsNullable, byte[]? Default, string? Merge)
     {
         /// <summary>Whether a value is present and has the column's type.</summary>
         public bool Accepts(byte[]? json) => json is not null && (json[0] == 'n' ? IsNullable : Type.Holds(json));

@@ -62,7 +62,7 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
     }
 
     private static bool IsOfOtherUser(HttpRequestMessage request, string? token) =>
-        request.Options.TryGetValue(SignInPeriod.Key, out var signIn) && !signIn.Allows(token);
+        request.Options.TryGetValue(CallOwner.Key, out var owner) && !owner.Allows(token);
 
     private Task<HttpResponseMessage> SendWithAsync(
         HttpRequestMessage request,
@@ -72,7 +72,7 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
     {
         if (IsOfOtherUser(request, token))
         {
-            return Task.FromResult(SignInPeriod.Rejection());
+            return Task.FromResult(CallOwner.Rejection());
         }
 
         _ = request.Headers.Remove("Authorization");

@@ -12,7 +12,7 @@ internal sealed class AddressBook(RaftClusterOptions options)
 {
     private readonly FrozenDictionary<Uri, Endpoint> _endpoints = options
         .Endpoints.Distinct()
-        .ToFrozenDictionary(static address => address, static _ => new Endpoint());
+        .ToFrozenDictionary(static address => address, static address => new Endpoint(address));
 
     private readonly ConcurrentDictionary<Uri, LearnedAddress> _learned = new();
 
@@ -43,11 +43,13 @@ internal sealed class AddressBook(RaftClusterOptions options)
     /// <summary>Records the session token that an address has issued, if the address is an endpoint.</summary>
     internal void Observe(Uri address, string? session)
     {
-        if (
-            ClusterIdentity.Of(session) is { } shown
-            && _endpoints.TryGetValue(address, out var endpoint)
-            && shown != endpoint.Cluster
-        )
+        if (ClusterIdentity.Of(session) is not { } shown || !_endpoints.TryGetValue(address, out var endpoint))
+        {
+            return;
+        }
+
+        Volatile.Write(ref endpoint.CheckedAt, options.Time.GetTimestamp());
+        if (shown != endpoint.Cluster)
         {
             lock (endpoint)
             {
@@ -61,10 +63,15 @@ internal sealed class AddressBook(RaftClusterOptions options)
     internal string? IncarnationAt(Uri address) =>
         _endpoints.TryGetValue(address, out var endpoint) ? endpoint.Incarnation : null;
 
-    internal sealed class Endpoint
+    internal sealed class Endpoint(Uri address)
     {
         internal volatile string? Session;
         internal volatile string? Incarnation;
+
+        /// <summary>When it last showed its cluster, or was asked to.</summary>
+        internal long CheckedAt;
+
+        internal Uri Address => address;
 
         internal ClusterIdentity? Cluster => ClusterIdentity.Of(Session);
     }

@@ -33,6 +33,9 @@ internal sealed class AttemptSender(
     // The longest that an attempt with a short body asks a node to wait for a leader, a commit or fresh data.
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan _recheckInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _recheckTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// Abandoning a write that can't be retried would make its outcome unknown, so such a write keeps waiting for a
     /// silent node.
@@ -59,19 +62,52 @@ internal sealed class AttemptSender(
         CancellationToken cancellation
     )
     {
-        var learned = addresses.FindLearned(endpoint);
-        var proof = learned?.Proof;
-        if (learned is null || proof is not null)
+        if (addresses.FindLearned(endpoint) is not { } learned)
         {
-            return (proof, null);
+            return (null, null);
         }
 
+        // Calls that go to learned addresses would never show that the endpoint now leads to another cluster.
+        var source = learned.Source;
+        var age = options.Time.GetElapsedTime(Volatile.Read(ref source.CheckedAt));
+        if (age >= _recheckInterval * 2)
+        {
+            // The client was idle, so this call waits. An endpoint that is down changes nothing.
+            var wait = limit / 4 < _recheckTimeout ? limit / 4 : _recheckTimeout;
+            _ = await IdentifyAsync(source.Address, wait, cancellation);
+            Volatile.Write(ref source.CheckedAt, options.Time.GetTimestamp());
+            limit -= wait;
+        }
+        else if (age >= _recheckInterval)
+        {
+            StartRecheck(source);
+        }
+
+        return learned.Proof is { } proof
+            ? (proof, null)
+            : learned.Record(await IdentifyAsync(endpoint, limit, cancellation));
+    }
+
+    private void StartRecheck(AddressBook.Endpoint source)
+    {
+        Volatile.Write(ref source.CheckedAt, options.Time.GetTimestamp());
+        _ = Task.Run(async () =>
+        {
+            // It throws if the client is disposed meanwhile.
+            Task check = IdentifyAsync(source.Address, _maxWait, CancellationToken.None);
+            await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        });
+    }
+
+    /// <summary>Sends a request without credentials, whose response shows the cluster at an address.</summary>
+    private Task<Attempt> IdentifyAsync(Uri address, TimeSpan limit, CancellationToken cancellation)
+    {
         var check = new Call(HttpMethod.Get, "/livez")
         {
             Credentials = options.WithOnlyToken(null),
             SendsWaitHeader = false,
         };
-        return learned.Record(await ExchangeAsync(check, endpoint, LimitsOf(check, limit, limit), cancellation));
+        return ExchangeAsync(check, address, LimitsOf(check, limit, limit), cancellation);
     }
 
     /// <summary>
@@ -246,9 +282,9 @@ internal sealed class AttemptSender(
         var target = call.TargetWithin?.Invoke(limits.Total) ?? call.Target;
         var request = Requests.Message(call.Credentials ?? options, call.Method, endpoint, target);
         request.Content = body;
-        if (call.SignIn is { } signIn)
+        if (call.Owner is { } owner)
         {
-            request.Options.Set(SignInPeriod.Key, signIn);
+            request.Options.Set(CallOwner.Key, owner);
         }
 
         foreach (var (name, value) in call.Headers)

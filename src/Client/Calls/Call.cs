@@ -24,8 +24,8 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>The options whose access token is sent; null for those of the client.</summary>
     internal RaftClusterOptions? Credentials { get; init; }
 
-    /// <summary>The sign-in in which a write began; null if the client's user can't sign out.</summary>
-    internal SignInPeriod? SignIn { get; init; }
+    /// <summary>The user who began it; null if the client's user can't change.</summary>
+    internal CallOwner? Owner { get; init; }
 
     /// <summary>The session token to send as <c>Raft-Session</c>; null for none.</summary>
     internal string? Session { get; init; }

@@ -61,13 +61,15 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
 
     internal NodeMonitor Monitor => connection.Monitor;
 
+    internal CallOwner? GetOwner() => IsView ? null : CallScope.OwnerFor(connection.Transport);
+
     /// <summary>
     /// Sends a call, with retries. Returns a 2xx, 304 or 404 response, or the 412 of a failed precondition, and throws
     /// for anything else.
     /// </summary>
     internal async Task<Attempt.Responded> SendAsync(Call call, CancellationToken cancellation)
     {
-        call = call.IsWrite && !IsView && connection.Transport.SignIn is { } user ? call with { SignIn = user } : call;
+        call = call.Owner is null && GetOwner() is { } owner ? call with { Owner = owner } : call;
         using var trace = CallTrace.Start(call, _telemetry);
         try
         {
@@ -345,7 +347,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
     }
 
     private WriteBatcher GetBatcher(Call call) =>
-        call.SignIn?.GetBatcher(options, _sender)
+        (call.Owner as SignInPeriod)?.GetBatcher(options, _sender)
         ?? LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, _sender.SendAsync));
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>

@@ -187,6 +187,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         ArgumentNullException.ThrowIfNull(query);
         var left = query.Limit ?? long.MaxValue;
         var sizes = new PageSizes(query.PageSize);
+        var owner = dispatcher.GetOwner();
         string? after = null;
         while (left > 0)
         {
@@ -202,6 +203,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                     after,
                     options,
                     sizes.Max,
+                    owner,
                     cancellation
                 );
                 sizes.RecordPage(page.Rows.Count, bytes);
@@ -235,13 +237,14 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         string? after,
         ReadOptions? options,
         CancellationToken cancellation
-    ) => (await ReadPageAsync(query, after, options, maxResponseBytes: null, cancellation)).Page;
+    ) => (await ReadPageAsync(query, after, options, maxResponseBytes: null, owner: null, cancellation)).Page;
 
     private async Task<(RangePage Page, int Bytes)> ReadPageAsync(
         RangeQuery query,
         string? after,
         ReadOptions? options,
         int? maxResponseBytes,
+        CallOwner? owner,
         CancellationToken cancellation
     )
     {
@@ -252,6 +255,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             requests.Read($"{name}.list", target, options, ofRows: true) with
             {
                 MaxResponse = maxResponseBytes,
+                Owner = owner,
                 MayScan = !query.Where.IsDefaultOrEmpty,
             },
             cancellation

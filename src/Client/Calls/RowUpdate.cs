@@ -37,6 +37,7 @@ internal static class RowUpdate
         CancellationToken cancellationToken
     )
     {
+        using var scope = CallScope.Begin();
         options ??= WriteOptions.Default;
         if (options.When != Precondition.None || options.Idempotency.IsGiven || options.Durability != Durability.Quorum)
         {
@@ -51,7 +52,7 @@ internal static class RowUpdate
         for (var pauses = 0; ; pauses++)
         {
             var read = (await get(key, fresh, cancellationToken)).Row;
-            if (change(read) is not { } value)
+            if (CallScope.Outside(() => change(read)) is not { } value)
             {
                 return null;
             }

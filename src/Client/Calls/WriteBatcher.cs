@@ -98,6 +98,12 @@ internal sealed class WriteBatcher(
         try
         {
             var token = _provider is null ? null : HeaderText.OrNone(await _provider(either.Token), "The token");
+            if (_provider is not null && call.Owner?.Allows(token) == false)
+            {
+                using var rejection = CallOwner.Rejection();
+                return await ResponseReader.ReadAsync(rejection, _time, timer: null, max: null, cancellation);
+            }
+
             var queue = _queues.GetOrAdd((endpoint, token), static key => new NodeQueue(key.Token));
             lock (queue)
             {

@@ -60,6 +60,7 @@ public sealed class ConflictClient
         ArgumentNullException.ThrowIfNull(table);
         ArgumentNullException.ThrowIfNull(prefix);
         var left = limit ?? int.MaxValue;
+        var owner = _dispatcher.GetOwner();
         for (var next = start; next is not null && left > 0; )
         {
             var target =
@@ -68,7 +69,10 @@ public sealed class ConflictClient
                 + (next.Length == 0 ? "" : $"&start={Uri.EscapeDataString(next)}")
                 + (left < MaxRows ? string.Create(CultureInfo.InvariantCulture, $"&limit={left}") : "");
             var response = await _dispatcher.SendAsync(
-                _requests.Read("conflict.list", target, ReadOptions.Default),
+                _requests.Read("conflict.list", target, ReadOptions.Default) with
+                {
+                    Owner = owner,
+                },
                 cancellation
             );
 
@@ -133,6 +137,7 @@ public sealed class ConflictClient
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         ArgumentNullException.ThrowIfNull(read);
         var write = WriteOptions.Default with { ContentType = value is null ? null : "application/json" };
         var target = PathOf(table, read.Key);
@@ -185,6 +190,7 @@ public sealed class ConflictClient
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         ArgumentNullException.ThrowIfNull(type);
         ArgumentNullException.ThrowIfNull(merge);
         if (await GetAsync(table, key, cancellation) is not { IsOpen: true } read)
@@ -193,7 +199,8 @@ public sealed class ConflictClient
         }
 
         var versions = read.Versions.Where(static version => !version.Deleted).Select(static one => one.Value);
-        await ResolveAsync(table, read, RowUpdate.Merged([.. versions], merge, type), cancellation);
+        var merged = CallScope.Outside(() => RowUpdate.Merged([.. versions], merge, type));
+        await ResolveAsync(table, read, merged, cancellation);
         return true;
     }
 

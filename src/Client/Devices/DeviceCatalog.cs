@@ -40,9 +40,10 @@ public sealed class DeviceCatalog
         [EnumeratorCancellation] CancellationToken cancellation = default
     )
     {
+        var owner = _dispatcher.GetOwner();
         for (var target = Rows; ; )
         {
-            var call = _requests.Read("device.list", target, ReadOptions.Default);
+            var call = _requests.Read("device.list", target, ReadOptions.Default) with { Owner = owner };
             var page = Read((await _dispatcher.SendAsync(call, cancellation)).Body);
             if (page.Count == 0)
             {

@@ -56,6 +56,7 @@ public class ElectionClient
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         ArgumentNullException.ThrowIfNull(value);
         while (true)
         {

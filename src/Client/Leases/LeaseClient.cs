@@ -55,6 +55,7 @@ public class LeaseClient
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         var (grant, sentAt, session) = await GrantCoreAsync(timeToLive, owner, options, cancellation);
         // A replayed response belongs to an earlier attempt, so part of the TTL may have elapsed. Renew at once.
         var countedFrom = grant.Replayed
@@ -120,9 +121,16 @@ public class LeaseClient
     )
     {
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
+        var owner = _dispatcher.GetOwner();
         for (var target = Path; target is not null; )
         {
-            var response = await _dispatcher.SendAsync(_requests.Read("lease.list", target, options), cancellation);
+            var response = await _dispatcher.SendAsync(
+                _requests.Read("lease.list", target, options) with
+                {
+                    Owner = owner,
+                },
+                cancellation
+            );
             var page = Requests.Body(response, ClientJson.Default.LeasesBody);
             foreach (var lease in page.Items ?? throw Requests.Malformed("a list of leases"))
             {

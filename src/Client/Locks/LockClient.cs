@@ -114,6 +114,7 @@ public class LockClient
     )
     {
         ArgumentNullException.ThrowIfNull(prefix);
+        var owner = _dispatcher.GetOwner();
         // Each page names the start of the next one, and the last page names none.
         for (string? start = ""; start is not null; )
         {
@@ -121,7 +122,10 @@ public class LockClient
                 $"/v1/locks?prefix={Uri.EscapeDataString(prefix)}"
                 + (start.Length == 0 ? "" : $"&start={Uri.EscapeDataString(start)}");
             var response = await _dispatcher.SendAsync(
-                _requests.Read("lock.list", target, options ?? ReadOptions.Default),
+                _requests.Read("lock.list", target, options ?? ReadOptions.Default) with
+                {
+                    Owner = owner,
+                },
                 cancellation
             );
             var page = Requests.Body(response, ClientJson.Default.LocksBody);
@@ -187,6 +191,7 @@ public class LockClient
         CancellationToken cancellation
     )
     {
+        using var scope = CallScope.Begin();
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.TimeToLive, TimeSpan.Zero);
         var owner = options.Owner ?? LockOwner.New();
         var acquisition = new LockAcquisition(

@@ -278,6 +278,7 @@ public sealed class SiteCatalog
         CancellationToken cancellation
     )
     {
+        using var scope = CallScope.Begin();
         var tables = new TableCatalog(_dispatcher, _requests);
         DefineResult result;
         do

@@ -114,10 +114,14 @@ public sealed partial class SubscriptionClient
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
+        var owner = _calls.Dispatcher.GetOwner();
         for (var query = ""; query is not null; )
         {
             var (letters, next) = await _calls.SendAsync(
-                SubscriptionCalls.Read("dead", $"{_path}/dead{query}"),
+                SubscriptionCalls.Read("dead", $"{_path}/dead{query}") with
+                {
+                    Owner = owner,
+                },
                 static json =>
                     (
                         json.GetProperty("items").EnumerateArray().Select(SubscriptionJson.DeadLetterOf).ToList(),

@@ -38,6 +38,7 @@ public class IndexCatalog
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         ArgumentNullException.ThrowIfNull(definition);
 
         // Only an administrator may create an index, so a service without that role must find it first.
@@ -83,10 +84,15 @@ public class IndexCatalog
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         for (var pauses = 0; ; pauses++)
         {
             var index = Body(await ReadAsync(name, _current, cancellation), ClientJson.Default.IndexInfo);
-            progress?.Invoke(index);
+            _ = CallScope.Outside(() =>
+            {
+                progress?.Invoke(index);
+                return index;
+            });
             if (index.State is IndexState.Ready)
             {
                 return index;

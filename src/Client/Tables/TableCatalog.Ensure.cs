@@ -42,6 +42,7 @@ public partial class TableCatalog
         CancellationToken cancellation = default
     )
     {
+        using var scope = CallScope.Begin();
         options ??= new EnsureOptions();
         var target = $"{Path}/{KeyPath.Encode(name)}/ensure{(options.DryRun ? "?dry-run=true" : "")}";
         var body = options.Indexes.Count == 0 ? definition : WithIndexes(definition.Span, options.Indexes);

@@ -26,6 +26,7 @@ public partial class TableCatalog
         CancellationToken cancellation
     )
     {
+        using var scope = CallScope.Begin();
         options ??= WriteOptions.Default;
 
         // Merge only without a precondition, or with "exists". Any other one says which definition the caller expects,
@@ -96,6 +97,8 @@ public partial class TableCatalog
         CancellationToken cancellation
     )
     {
+        using var scope = CallScope.Begin();
+
         // Skip a byte order mark. The definition is sent as it is unless it is the ambiguous case.
         var start = definition.Span.StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0;
         if (

@@ -13,14 +13,15 @@ namespace RaftCluster.Client;
 internal static class TypedJson
 {
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _explicit = [];
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _lenient = [];
 
     /// <summary>The same type, but it writes nulls and defaults, and reads a discriminator at any position.</summary>
-    internal static JsonTypeInfo<T> Explicit<T>(JsonTypeInfo<T> type)
-    {
-        // Metadata that the caller has built by hand can't be derived again from its options.
-        var isResolved = type.Options.TryGetTypeInfo(typeof(T), out var resolved) && HasSameProperties(resolved, type);
-        return isResolved ? (JsonTypeInfo<T>)_explicit.GetValue(type.Options, Derive).GetTypeInfo(typeof(T)) : type;
-    }
+    internal static JsonTypeInfo<T> Explicit<T>(JsonTypeInfo<T> type) =>
+        IsResolved(type) ? (JsonTypeInfo<T>)_explicit.GetValue(type.Options, Derive).GetTypeInfo(typeof(T)) : type;
+
+    /// <summary>The same type, but it also reads objects that lack a required property.</summary>
+    internal static JsonTypeInfo<T> Lenient<T>(JsonTypeInfo<T> type) =>
+        IsResolved(type) ? (JsonTypeInfo<T>)_lenient.GetValue(type.Options, Relax).GetTypeInfo(typeof(T)) : type;
 
     /// <summary>Also reads an object to whose end a merge patch has added the discriminator.</summary>
     internal static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
@@ -91,6 +92,10 @@ internal static class TypedJson
         }
     }
 
+    /// <summary>False for metadata that the caller has built by hand, which its options can't derive again.</summary>
+    private static bool IsResolved(JsonTypeInfo type) =>
+        type.Options.TryGetTypeInfo(type.Type, out var resolved) && HasSameProperties(resolved, type);
+
     private static bool HasSameProperties(JsonTypeInfo one, JsonTypeInfo other) =>
         one == other || one.Properties.Select(Describe).SequenceEqual(other.Properties.Select(Describe));
 
@@ -113,6 +118,22 @@ internal static class TypedJson
         };
         derived.MakeReadOnly();
         return derived;
+    }
+
+    private static JsonSerializerOptions Relax(JsonSerializerOptions options)
+    {
+        var relaxed = new JsonSerializerOptions(options)
+        {
+            TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(static type =>
+            {
+                foreach (var property in type.Properties)
+                {
+                    property.IsRequired = false;
+                }
+            }),
+        };
+        relaxed.MakeReadOnly();
+        return relaxed;
     }
 
     private static bool HasCustomRule(JsonPropertyInfo property) =>

@@ -15,6 +15,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         CancellationToken cancellation
     )
     {
+        using var scope = CallScope.Begin();
         var isInPlace = ReferenceEquals(read.Value, changed);
         var stored = baseline is null
             ? MergePatch.Object(read.Value, type)

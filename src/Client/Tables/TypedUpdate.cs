@@ -19,6 +19,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
 
     internal async Task<Row<T>?> RunAsync(string key, WriteOptions? options, CancellationToken cancellation)
     {
+        using var scope = CallScope.Begin();
         options ??= WriteOptions.Default;
         var written = await RowUpdate.TryAsync(
             rows.GetAsync,
@@ -149,7 +150,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         _optional.AddRange(
             omitted.Where(name => wanted[name] is null).Select(name => shape.NameIn(stored, name)).OfType<string>()
         );
-        Complete(_row, wanted, AsRead(before), after, shape);
+        Complete(_row, wanted, AsRead(type, before), after, shape);
         _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
         return MergePatch.Bytes(_row);
     }
@@ -162,7 +163,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
     private bool Create(T value, JsonObject serialized)
     {
         _row = serialized.DeepClone().AsObject();
-        if (AsRead([]) is { } found)
+        if ((AsRead(type, []) ?? AsRead(TypedJson.Lenient(type), [])) is { } found)
         {
             Complete(_row, TypedJson.Columns(value, type, []), found, required: null, new JsonShape(type));
         }
@@ -173,11 +174,11 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         return !JsonNode.DeepEquals(_row, serialized);
     }
 
-    private JsonObject? AsRead(JsonObject before)
+    private JsonObject? AsRead(JsonTypeInfo<T> reader, JsonObject before)
     {
         try
         {
-            return TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(_row), type)!, type, before);
+            return TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(_row), reader)!, type, before);
         }
         catch (JsonException)
         {

@@ -29,6 +29,8 @@ internal sealed class Transport : IDisposable
     // Null with the user's own handler.
     private readonly HttpMessageInvoker? _unpooled;
     private readonly TokenSource? _tokens;
+    private readonly bool _hasProvider;
+    private int _signOuts;
     private volatile bool _hasBlocked;
 
     /// <exception cref="IOException">A file that the options name can't be read.</exception>
@@ -46,6 +48,7 @@ internal sealed class Transport : IDisposable
         }
 
         _tokens = TokenSource.Of(options);
+        _hasProvider = options.TokenProvider is not null;
         Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
         _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
         _unpooled = unpooled is null ? null : new HttpMessageInvoker(WithToken(unpooled));
@@ -69,9 +72,18 @@ internal sealed class Transport : IDisposable
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
-    internal SignInPeriod? SignIn => _tokens?.Renewal?.SignIn;
+    internal int SignOuts => Volatile.Read(ref _signOuts);
 
-    internal void ForgetToken() => _tokens?.Renewal?.Forget();
+    internal CallOwner? NewOwner() =>
+        _tokens?.Renewal is { } renewal ? renewal.SignIn
+        : _hasProvider ? new ProvidedUser(this)
+        : null;
+
+    internal void ForgetToken()
+    {
+        _ = Interlocked.Increment(ref _signOuts);
+        _tokens?.Renewal?.Forget();
+    }
 
     /// <summary>Creates a watch for the token of one request; null if no change of it can be detected.</summary>
     internal TokenWatch? WatchToken() => _tokens?.Peek is { } peek ? new TokenWatch(peek) : null;

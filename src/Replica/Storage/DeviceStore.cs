@@ -27,7 +27,7 @@ internal sealed class DeviceStore : IAsyncDisposable
         Edits = new LocalEdits(file, Rows);
         Visible = new VisibleRows(file, Rows);
         Outbox = new Outbox(file, Edits);
-        Uploads = new SentUploads(file, Device, Outbox, Edits);
+        Uploads = new SentUploads(file, Device, Outbox, Edits, Rows);
     }
 
     /// <summary>The tables and key prefixes that the device replicates.</summary>

@@ -22,9 +22,21 @@ internal readonly record struct LastUpload(long Number, string? Hash);
 /// the writes of 6 and 7, so that the app can retry them, and the device continues under a new id.
 /// </para>
 /// </remarks>
-internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox outbox, LocalEdits edits)
+internal sealed class SentUploads(
+    SqliteFile file,
+    DeviceState device,
+    Outbox outbox,
+    LocalEdits edits,
+    ClusterRows downloaded
+)
 {
     private static readonly TimeSpan _retention = TimeSpan.FromDays(7);
+
+    /// <summary>Whether the open upload was certainly never applied. That is unknown after a restart.</summary>
+    public bool IsOpenUnapplied { get; set; }
+
+    /// <summary>A restored site can get its lost writes back from the other sites.</summary>
+    private bool IsAtSite => SessionTracker.IsSiteTokens(device.History ?? "");
 
     /// <summary>Returns the device ids under which the retained uploads were sent.</summary>
     public List<string> DeviceIds() =>
@@ -112,11 +124,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     public int Unpack(OpenUpload upload, Rejection why)
     {
         var writes = WritesOf(upload);
-        file.Run(
-            $"UPDATE writes SET upload = NULL WHERE state = {WriteState.Pending} AND upload = $1; "
-                + "DELETE FROM uploads WHERE seq = $1",
-            upload.Seq
-        );
+        Withdraw(upload);
         if (writes is [var only])
         {
             outbox.Reject([(only.Seq, why)]);
@@ -160,8 +168,46 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             ReconcileId(id, last);
         }
 
+        if (
+            IsAtSite
+            && !IsOpenUnapplied
+            && FindOpen() is { } unanswered
+            && lastUploads.GetValueOrDefault(unanswered.Device).Number < unanswered.Number
+        )
+        {
+            RejectSums(unanswered);
+        }
+
         device.RecordChecked();
     }
+
+    /// <summary>
+    /// Rejects the writes of an upload that would count twice if another site has it. The others are packed again.
+    /// </summary>
+    private void RejectSums(OpenUpload upload)
+    {
+        var sums = file.Query(
+                $"SELECT seq, rows FROM writes WHERE state = {WriteState.Pending} AND upload = $1",
+                upload.Seq
+            )
+            .Where(row => ReplicaChange.FromJson((byte[])row[1]).Exists(ChangesSum))
+            .Select(static row => row.GetInt64(0));
+        RejectOutOfStep(sums, mayBeApplied: true);
+        Withdraw(upload);
+    }
+
+    private bool ChangesSum(ReplicaChange change) =>
+        change.Value is not null
+        && new RowJson(change.Base)
+            .Differences(new RowJson(change.Value))
+            .Exists(column => downloaded.ShapeOf(change.Table)?.MayBeSum(column) != false);
+
+    private void Withdraw(OpenUpload upload) =>
+        file.Run(
+            $"UPDATE writes SET upload = NULL WHERE state = {WriteState.Pending} AND upload = $1; "
+                + "DELETE FROM uploads WHERE seq = $1",
+            upload.Seq
+        );
 
     /// <summary>Rejects the writes of one device id that were acknowledged, and that the cluster may lack.</summary>
     /// <param name="id">The current id of the device, or an earlier one.</param>
@@ -173,9 +219,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         // site, which has received the writes by replication.
         var isFromThisFile = HasSent(id, last);
         var lastConfirmed = isFromThisFile ? last.Number : 0;
-
-        // A restored site can get its lost writes back from the other sites.
-        var mayBeApplied = !isFromThisFile || SessionTracker.IsSiteTokens(device.History ?? "");
+        var mayBeApplied = !isFromThisFile || IsAtSite;
 
         const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
         var lostWrites = file.Query(
@@ -270,6 +314,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             upload,
             writes[^1].Seq
         );
+        IsOpenUnapplied = true;
         return new OpenUpload(upload, device.Id, number, writes.Count, body);
     }
 

@@ -127,6 +127,8 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
 
         // Each outcome is stored by one action, which runs below in a transaction of the device's file.
         Action recordOutcome;
+        var wasUnapplied = store.Uploads.IsOpenUnapplied;
+        store.Uploads.IsOpenUnapplied = false;
         try
         {
             var (revision, rejected) = await cluster.UploadAsync(upload.Body, history, cancellation);
@@ -143,9 +145,15 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         {
             recordOutcome = () => RecordUnreadable(upload, problem);
         }
-        catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))
+        catch (Exception failure)
         {
-            _size.Shrink(upload.Body.Length);
+            store.Uploads.IsOpenUnapplied =
+                wasUnapplied && failure is RaftClusterException { Outcome: Outcome.NotApplied };
+            if (TransferSize.IsBrokenTransfer(failure))
+            {
+                _size.Shrink(upload.Body.Length);
+            }
+
             throw;
         }
 

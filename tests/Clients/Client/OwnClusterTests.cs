@@ -12,6 +12,7 @@ public sealed class OwnClusterTests : IDisposable
         """;
 
     private readonly Script _script = new();
+    private readonly VirtualTime _time = new();
     private readonly List<string> _written = [];
     private readonly Dictionary<string, History> _clusters = new()
     {
@@ -66,6 +67,21 @@ public sealed class OwnClusterTests : IDisposable
         await PutAsync(client, 3);
 
         Assert.Equal([("/livez", null), ("/v1/kv/a", "Bearer secret"), ("/v1/kv/a", "Bearer secret")], SentToN2);
+    }
+
+    [Theory]
+    [InlineData(false, "n2")]
+    [InlineData(true, "n1")]
+    public async Task Idle_client_asks_its_endpoint_for_the_cluster_again(bool hasMoved, string last)
+    {
+        using var client = Open();
+        await PutAsync(client, 2);
+        _clusters["n1"] = _clusters[hasMoved ? "n3" : "n1"];
+        _time.Advance(TimeSpan.FromMinutes(1));
+
+        await PutAsync(client, 2);
+
+        Assert.Equal(["n1", "n2", last, last], _written);
     }
 
     [Fact]
@@ -135,7 +151,7 @@ public sealed class OwnClusterTests : IDisposable
             {
                 Endpoints = [Script.N1],
                 Handler = _script.Afterwards(_ => Task.FromResult(Respond(_script.Requests[^1], nameOfEndpoint))),
-                Time = new VirtualTime(),
+                Time = _time,
                 GatherWrites = gathers,
                 TokenProvider = _ => new("secret"),
             }

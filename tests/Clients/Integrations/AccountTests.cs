@@ -60,6 +60,13 @@ public abstract partial class AccountTests : NodeTests
         public string Secret { get; set; } = "secret";
     }
 
+    internal sealed record Member
+    {
+        public required string? Plan { get; set; }
+
+        public bool Active { get; set; } = true;
+    }
+
     internal sealed record Line(string Sku, DateTimeOffset At)
     {
         public Guid Id { get; set; } = Guid.NewGuid();
@@ -80,5 +87,6 @@ public abstract partial class AccountTests : NodeTests
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault
     )]
     [JsonSerializable(typeof(Account))]
+    [JsonSerializable(typeof(Member))]
     internal sealed partial class AccountJson : JsonSerializerContext;
 }

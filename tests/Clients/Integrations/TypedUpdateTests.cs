@@ -162,6 +162,18 @@ public sealed class TypedUpdateTests : AccountTests
     }
 
     [Fact]
+    public async Task New_row_keeps_false_beside_an_omitted_required_property()
+    {
+        await StoreAsync("{}", new() { Columns = [.. _withDefaults.Columns!.Value.Take(3)] });
+
+        var created = await Client
+            .Table("t", AccountJson.Default.Member)
+            .UpdateAsync("2", _ => new() { Plan = null, Active = false }, null, Cancellation);
+
+        Assert.Equal(new Member { Plan = "trial", Active = false }, created.Value);
+    }
+
+    [Fact]
     public async Task Declined_update_writes_nothing()
     {
         await StoreAsync(Stored);

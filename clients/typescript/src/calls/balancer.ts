@@ -45,6 +45,9 @@ export class Balancer {
   #eligible: Reader[] = []
   #members: string[] = []
   #history: string | undefined
+
+  /** The clusters that the listed nodes have shown in this survey. */
+  readonly #shown = new Set<string>()
   #hasLostNode = false
   #listedAt = -Infinity
 
@@ -116,7 +119,13 @@ export class Balancer {
     const urls = new Set([...this.#listed, ...this.#members])
     for (const url of this.#ready.keys()) if (!urls.has(url)) this.avoid(url)
     this.#hasLostNode = false
+    this.#shown.clear()
     await Promise.all([...urls].map(url => this.#measure(url)))
+    if (this.#history !== undefined && this.#shown.size > 0 && !this.#shown.has(this.#history)) {
+      // The listed nodes now lead to another cluster, which may not let this token list its members.
+      for (const url of this.#members.splice(0)) if (!this.#listed.includes(url)) this.avoid(url)
+      this.#history = undefined
+    }
     this.#surveyedAt = now()
     this.#endFirstWait()
   }
@@ -158,6 +167,8 @@ export class Balancer {
       const response = await this.#fetch(url + PROBE_PATH, { signal: end.signal, cache: 'no-store', redirect: 'error' })
       await response.text()
       const { ok, headers } = response
+      const history = historyOf(headers)
+      if (ok && history && this.#listed.includes(url)) this.#shown.add(history)
       if (!ok || headers.has('Raft-Slow') || !this.#isOwn(url, headers) || !this.#hasRole(headers)) return undefined
       return { id: headers.get('Raft-Node') ?? url, roundTrip: now() - sentAt }
     } catch {

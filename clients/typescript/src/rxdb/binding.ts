@@ -18,7 +18,11 @@ interface Run {
 interface Binding {
   rows: string[]
   user?: string
+  /** The tokens of the latest tabs, each with the rows that it replicates. */
+  tabs?: [token: string, rows: string][]
 }
+
+const MAXIMUM_TABS = 100
 
 const running = new WeakMap<RxCollection<Row>, { rows: string, signal: AbortSignal }[]>()
 
@@ -56,7 +60,7 @@ export function wasLast(collection: RxCollection<Row>, signal: AbortSignal): boo
 
 /**
  * Throws if another tab replicates the collection with other rows. Otherwise this tab counts as one that does, until
- * the signal aborts. A page without TLS has no Web Locks, and relies on `checkStored`.
+ * the signal aborts. A page without TLS has no Web Locks, and relies on `checkStored` and `findStrays`.
  */
 export async function bindTab(collection: RxCollection<Row>, rows: string, signal: AbortSignal, copies: boolean) {
   const { multiInstance, name, token } = collection.database
@@ -76,25 +80,43 @@ export async function bindTab(collection: RxCollection<Row>, rows: string, signa
 export async function bindStored(collection: RxCollection<Row>, run: Run, copies: boolean): Promise<void> {
   const stored = await read(collection)
   const owner = run.singleUser ? stored.binding.user : undefined
-  const { rows, user = owner } = run
+  const { rows } = run
+  let { user = owner } = run
   if (user !== (owner ?? user)) run.onOtherUser?.()
-  let bound = stored.binding.rows
+  let { rows: bound, tabs = [] } = stored.binding
+  const { multiInstance, token } = collection.database
+  const isRecorded = () => !multiInstance || tabs.some(([tab, its]) => tab === token && bound.includes(its))
   if (!bound.includes(rows)) {
     const isEmpty = !await collection.findOne().exec()
     if (bound.length > 0 && !isEmpty && !copies) throw errorOf(collection, bound.join(' and '), rows)
     bound = [...isEmpty && !copies ? [] : bound, rows]
   } else if (user === stored.binding.user || (user === undefined && run.keepsUser)) {
-    return
+    if (isRecorded()) return
+    user = stored.binding.user
   } else if (user !== undefined && stored.binding.user !== undefined) {
     run.onOtherUser?.()
   }
-  if (!await stored.replace({ rows: bound, user })) return bindStored(collection, run, copies)
+  if (!isRecorded()) tabs = [...tabs.filter(([tab]) => tab !== token).slice(1 - MAXIMUM_TABS), [token, rows]]
+  if (!await stored.replace({ rows: bound, user, tabs })) return bindStored(collection, run, copies)
 }
 
 /** Throws if another tab has found the collection empty, and has bound it to other rows since `bindStored`. */
 export async function checkStored(collection: RxCollection<Row>, rows: string): Promise<void> {
   const bound = (await read(collection)).binding.rows
   if (bound.length > 0 && !bound.includes(rows)) throw errorOf(collection, bound.join(' and '), rows)
+}
+
+/**
+ * The documents that a tab with other rows has stored. Its check and its write are two steps, and the collection can be
+ * bound anew between them. A revision ends with the token of the tab that wrote it.
+ */
+export async function findStrays(collection: RxCollection<Row>, ids: string[]): Promise<Set<unknown>> {
+  if (!collection.database.multiInstance) return new Set()
+  const { rows, tabs = [] } = (await read(collection)).binding
+  const others = tabs.filter(([, its]) => !rows.includes(its))
+  const docs = others.length > 0 ? await collection.storageInstance.findDocumentsById(ids, false) : []
+  const strays = docs.filter(({ _rev }) => others.some(([tab]) => _rev.endsWith(`-${tab}`)))
+  return new Set(strays.map(doc => doc[collection.schema.primaryPath]))
 }
 
 /** The other tables and prefixes to which the collection's documents are copied, or were in an earlier run. */

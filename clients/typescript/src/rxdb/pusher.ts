@@ -1,4 +1,5 @@
 import { deepEqual, getAssumedMasterState, type RxReplicationWriteToMasterRow } from 'rxdb'
+import { findStrays } from './binding.js'
 import { type Device, docOf, idOf, rowOf } from './device.js'
 import { Store } from './store.js'
 import type { Doc, Note, Refusal, Row } from './types.js'
@@ -145,7 +146,13 @@ export class Pusher {
     for (const { id, value, ...note } of changes) notes.set(id, { ...note, isSent: true })
     await notes.save()
     if (device.replication().isStopped()) return []
-    return [...await this.#writer.write(changes)].flatMap(([id, refusal]) => {
+    const strays = await findStrays(device.collection, changes.map(({ id }) => id))
+    const refusals = await this.#writer.write(changes.filter(({ id }) => !strays.has(id)))
+    const detail = 'the document was stored by a tab that replicates another table or prefix'
+    for (const { id } of changes.filter(({ id }) => strays.has(id))) {
+      refusals.set(id, { code: 'forbidden', ...device.remote.locate(id), columns: [], detail })
+    }
+    return [...refusals].flatMap(([id, refusal]) => {
       const note = notes.get(id)
       return note ? [{ id, note, refusal }] : []
     })

@@ -2,7 +2,7 @@ import { type Call, jsonOf, type Reply, segment, textOf } from '../calls/call.js
 import type { Dispatcher } from '../calls/dispatcher.js'
 import type { Owner } from '../calls/owner.js'
 import { after, onAbort } from '../calls/time.js'
-import { hasCode, RaftClusterError } from '../errors.js'
+import { hasCode, isOtherHistory, RaftClusterError } from '../errors.js'
 import { follow } from '../feed.js'
 import { JSON_TYPE } from '../options.js'
 import type { Schemas } from '../schemas.js'
@@ -34,6 +34,8 @@ export interface Definition {
   tag: string | null
   /** The columns that have a merge rule. */
   merging: Schemas['Column'][]
+  /** For a table that sites share, the session token of the read. */
+  session?: string
 }
 
 /** The requests for the rows of one table and prefix. */
@@ -70,10 +72,20 @@ export class Remote {
     }).join()
   }
 
+  /**
+   * A token that a restored site rejects, if the writes change a shared sum. That site would apply a retry again, and
+   * also get the first attempt back from another site.
+   */
+  async sessionFor(writes: Write[]): Promise<string | undefined> {
+    const changesSum = this.definition?.session && this.definition.merging.some(({ name, merge }) =>
+      merge === 'sum' && writes.some(({ base, value }) => value && value[name] !== base?.[name]))
+    return changesSum ? (await this.readDefinition()).session : undefined
+  }
+
   /** The device's id and the number make a retry safe, so an upload has no idempotency key. */
-  async upload(writes: string, device: string, number: number): Promise<UploadOutcome> {
+  async upload(writes: string, device: string, number: number, session?: string): Promise<UploadOutcome> {
     const body = `{"device":"${device}","number":${number},"writes":[${writes}]}`
-    const call = this.#call('/v1/uploads', { method: 'POST', headers: JSON_TYPE, body })
+    const call = this.#call('/v1/uploads', { method: 'POST', headers: { ...JSON_TYPE, 'Raft-Session': session }, body })
     try {
       const { refused } = await this.#dispatcher.json<Schemas['UploadResult']>(call)
       return { kind: 'applied', refused: refused.map(withQuotaCode) }
@@ -82,6 +94,7 @@ export class Remote {
       const { problem, outcome, status, message } = error
       const mayBeApplied = outcome !== 'not-applied'
       if (problem?.code === 'out-of-step') return { kind: 'out-of-step', number: problem.number ?? 0, mayBeApplied }
+      if (session && isOtherHistory(problem)) return { kind: 'out-of-step', number: 0, mayBeApplied: true }
 
       const detail = problem?.detail ?? message
       if (problem?.code === 'forbidden') return { kind: 'rejected', code: problem.code, detail, mayBeApplied }
@@ -171,9 +184,10 @@ export class Remote {
     const call = this.#call(this.#path)
     try {
       const reply = await this.#dispatcher.send(call)
-      const { columns = [] } = jsonOf(reply, call) as Schemas['Definition']
+      const { columns = [], sites } = jsonOf(reply, call) as Schemas['Definition']
       const merging = columns.filter(({ merge }) => merge === 'sum' || merge === 'set' || merge === 'map')
-      return this.definition = { tag: reply.headers.get('ETag'), merging }
+      const session = sites?.length ? reply.headers.get('Raft-Session') ?? undefined : undefined
+      return this.definition = { tag: reply.headers.get('ETag'), merging, session }
     } catch (error) {
       if (!hasCode(error, 'table-absent')) throw error
       return this.definition = { tag: 'absent', merging: [] }

@@ -10,7 +10,7 @@ const TOO_LARGE = { kind: 'rejected', code: 'too-large', detail: 'an upload has 
 export interface NextUpload {
   device: string
   number: number
-  pending?: { ids: string[], writes: string }
+  pending?: { ids: string[], writes: string, session?: string }
 }
 
 interface Listener {
@@ -52,7 +52,9 @@ export class Uploads {
 
       // The first number passes also when the device is forgotten, so its upload has no writes.
       const isOpening = number === 1
-      const outcome = await this.#remote.upload(isOpening ? '' : pending.writes, device, number)
+      const outcome = isOpening
+        ? await this.#remote.upload('', device, number)
+        : await this.#remote.upload(pending.writes, device, number, pending.session)
       const isForbidden = outcome.kind === 'rejected' && outcome.code === 'forbidden'
       if (isOpening && outcome.kind === 'rejected' && (isForbidden || outcome.code === 'quota-exceeded')) {
         store.set('next', newDevice())
@@ -97,7 +99,8 @@ export class Uploads {
     const writes = this.#remote.serialize(changes)
     let outcome: UploadOutcome | undefined = TOO_LARGE
     if (new Blob([writes]).size <= MAXIMUM_WRITES) {
-      this.#store.set('next', { ...this.#store.get('next') ?? newDevice(), pending: { ids, writes } })
+      const session = await this.#remote.sessionFor(changes)
+      this.#store.set('next', { ...this.#store.get('next') ?? newDevice(), pending: { ids, writes, session } })
       outcome = await this.finish(true)
     }
 

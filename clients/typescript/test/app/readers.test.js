@@ -67,6 +67,15 @@ test('reads follow members that come, fail and are taken over', async t => {
   assert.equal(await it.readers(), 'ade')
 })
 
+test('reads leave the members of a cluster that the listed node has left', async t => {
+  const it = cluster(t, 'nearest')
+  await it.readers()
+  it.members.a.history = 'B'
+  it.mayList = false
+  it.now += 30_000
+  assert.equal(await it.readers(), 'a')
+})
+
 test('reads follow a new leader', async t => {
   const it = cluster(t, 'leader')
   assert.equal(await it.read(), 'b')

@@ -104,6 +104,40 @@ for (const copyDocuments of [false, true]) {
   await shared.cancel()
 }
 
+// The other tab binds it between this tab's check and its write.
+{
+  const [first, second] = [await openTab('race'), await openTab('race')]
+  replicate(first, 'private/', { autoStart: false })
+  const open = replicate(second, 'public/', { autoStart: false })
+  first.preInsert(() => second.insert({ id: 'list' }), false)
+  await first.insert({ id: 'diary' })
+  await open.start()
+  await until(async () => (await open.refused()).length > 0 && rows.get('public/list'))
+  assert.equal(await rows.get('public/diary'), undefined)
+  await open.cancel()
+}
+
+// A site is restored after an upload whose response was lost, and another site may have its change of a sum.
+{
+  let accepted = 0
+  async function restored(target, init) {
+    if (init.body?.includes('hours')) {
+      const problem = { status: 400, code: 'malformed', field: 'Raft-Session', outcome: 'not-applied' }
+      if (accepted > 0 && init.headers.has('Raft-Session')) return Response.json(problem, { status: 400 })
+      if (accepted++ === 0) throw new Error('the connection was closed')
+    }
+    const response = await fetch(target, init)
+    if (!target.endsWith('/v1/tables/t')) return response
+    return Response.json({ sites: ['eu', 'us'], columns: [{ name: 'hours', merge: 'sum' }] }, response)
+  }
+  const todos = await openTab('sums')
+  const sums = replicate(todos, 'sums/', { client: new RaftCluster({ nodes, fetch: restored }) })
+  await todos.insert({ id: 'a', hours: 1 })
+  await until(async () => (await sums.refused()).length > 0)
+  assert.deepEqual([(await sums.refused())[0].refusal.code, accepted], ['unknown-outcome', 1])
+  await sums.cancel()
+}
+
 // A viewer's discard deletes no row of a replication that copies the documents.
 {
   const todos = await openTab('copies')
