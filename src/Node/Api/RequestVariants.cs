@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Api;
 /// <remarks>
 /// From state version 9, the variant is part of the hash. Below it, a retry can reach a leader of an earlier release,
 /// which would reject another hash although the write was applied. There the variant is stored afterwards, under a
-/// second key, and an outcome without that record is replayed.
+/// second key, and a success without that record is replayed.
 /// </remarks>
 internal static class RequestVariants
 {
@@ -42,7 +42,10 @@ internal static class RequestVariants
         {
             // The state version may have changed since the first attempt.
             var other = OutcomeKeyOf(request, body.Span, !isHashed);
-            return await Proposals.CatchUpAsync(request, other, deadline) ?? decision;
+            var earlier = await Proposals.CatchUpAsync(request, other, deadline) ?? decision;
+
+            // The request without a variant has that hash too, and a failure does not show which of them it was.
+            return isHashed && ReplaysFailure(earlier) && StoredVariant(request) is null ? decision : earlier;
         }
 
         if (!isHashed && !(done.Outcome is Outcome.Failed failed && failed.Kind.IsTemporary()))
@@ -81,13 +84,21 @@ internal static class RequestVariants
     }
 
     /// <summary>Whether the outcome under the request's key belongs to another variant.</summary>
-    public static bool IsOfAnother(RequestContext request)
+    public static bool IsOfAnother(RequestContext request) =>
+        StoredVariant(request) is { } stored && stored != (request.Variant ?? default);
+
+    private static Hash128? StoredVariant(RequestContext request)
     {
         using var rows = request.ReadRows();
-        return KeyOf(request) is { } key
-            && rows.FindStoredOutcome(key) is { } stored
-            && stored.RequestHash != key.RequestHash;
+        return KeyOf(request) is { } key ? rows.FindStoredOutcome(key)?.RequestHash : null;
     }
+
+    private static bool ReplaysFailure(Decision decision) =>
+        decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } }
+        && first
+            is Outcome.Failed { Kind: not FailureKind.AppliedElsewhere }
+                or Outcome.Fenced
+                or Outcome.Transacted { Succeeded: false };
 
     private static IdempotencyOptions? KeyOf(RequestContext request) =>
         request.Options.IdempotencyKey is { } name

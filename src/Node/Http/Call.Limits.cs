@@ -30,8 +30,8 @@ internal sealed partial class Call
     public override CallerAccount? Account => _account;
 
     /// <summary>
-    /// The error if the caller lost its rights while the body arrived (<see cref="Route.Readmit"/>). It is kept,
-    /// because a body may be read several times.
+    /// The error if the caller lost its rights while the body arrived (<see cref="Route.Readmit"/>), or the request
+    /// timed out. It is kept, because a body may be read several times.
     /// </summary>
     public Problem? RejectionAfterBody { get; set; }
 

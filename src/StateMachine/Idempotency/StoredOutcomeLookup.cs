@@ -18,6 +18,21 @@ public static class StoredOutcomeLookup
     public static bool HasReceipt(this IRowReader rows, IdempotencyOptions options, FailoverWindow failovers) =>
         failovers.Any && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
 
+    /// <summary>The outcome that applying a <see cref="KeyProbe"/> would have; null if the key is new.</summary>
+    public static Outcome? FindReplay(this IRowReader rows, IdempotencyOptions options)
+    {
+        var stored = Find(rows, options);
+        var first = stored?.RequestHash == options.RequestHash ? stored.Outcome : null;
+        if ((first is null || !stored!.IsShared) && FailoverWindow.Read(rows) is { Any: true } failovers)
+        {
+            first = Receipt.Find(options, failovers, key => Find(rows, key)) ?? first;
+        }
+
+        return first is not null ? new Outcome.Replayed(rows.Position.Revision, first)
+            : stored is not null ? new Outcome.KeyReused(rows.Position.Revision)
+            : null;
+    }
+
     private static StoredOutcome? Find(IRowReader rows, IdempotencyOptions options)
     {
         if (rows.FindOutcomeRecord(options.Key) is not { } record)

@@ -4,6 +4,7 @@ using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.Node.Features.Etcd;
+using RaftCluster.Tests.Node.Platform.Budgets;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -73,6 +74,23 @@ public sealed class ExpiredRequestTests : IDisposable
 
         Assert.Contains("timed out while its token was being verified", response.Text, StringComparison.Ordinal);
         Assert.Equal((503, 404), (response.Status, (await leader.GetAsync("/v1/kv/a", Admin)).Status));
+    }
+
+    [Theory]
+    [InlineData("5m", 503, 404)]
+    [InlineData("20m", 201, 200)]
+    public async Task Wait_for_the_memory_of_a_body_counts_towards_the_timeout(string wait, int status, int read)
+    {
+        await using var node = await TestNode.LeaderAsync(time: _time);
+        var bodies = node.Services.Budgets.Bodies;
+        var others = bodies.Leave(0);
+        var sent = node.PutAsync("a", new string('v', 200_000), $"Raft-Wait: {wait}");
+        await Eventually.HoldsAsync("the body waits for memory", () => bodies.HasWaiters);
+
+        _time.Skip(seconds: 600);
+        others.Dispose();
+
+        Assert.Equal((status, read), ((await sent).Status, (await node.GetAsync("/v1/kv/a")).Status));
     }
 
     private string? LoggedOutcome() =>

@@ -117,7 +117,7 @@ public sealed class MemoryRoomTests
         var request = new OpenRequest();
         await request.Sent.Writer.WriteAsync(new byte[10_000], Cancellation);
 
-        var (receipt, _) = await bodies.ReceiveAsync(
+        var (receipt, _, _) = await bodies.ReceiveAsync(
             request.Http,
             "client",
             1 << 20,

@@ -7,6 +7,19 @@ namespace RaftCluster.Node.Api;
 /// <param name="MaxBytes">The bytes of keys and values that it may hold; null for no limit.</param>
 internal sealed record ScopeQuota(Scope Scope, long? MaxBytes);
 
+/// <summary>A write that another site applies, so that the local rows lack it for a while.</summary>
+internal sealed class RemoteWrite(object id, bool isRetry)
+{
+    /// <summary>Equal for attempts of which only one can be applied.</summary>
+    public object Id => id;
+
+    /// <summary>Whether the rows may include an earlier attempt, so that this one needs no further space.</summary>
+    public bool IsRetry => isRetry;
+
+    /// <summary>Whether the rows include the write, or it is no longer expected; null while it is being sent.</summary>
+    public Func<IRowReader, bool>? IsOver { get; set; }
+}
+
 /// <summary>
 /// Enforces the storage quotas of users who sign in with a JWT. A rule of their identity provider can give each user a
 /// scope, such as <c>notes/ada/</c>, with a limit of <c>maxBytes</c>. A write that would exceed it is rejected. The
@@ -28,6 +41,10 @@ internal sealed class StoredBytes
     /// <summary>Whether a request's caller has a limit. Only the leader may then propose its transactions.</summary>
     public static bool AppliesTo(RequestContext request) => request.Caller is { Quotas.IsEmpty: false };
 
+    /// <summary>Whether the caller has a limit for any of these rows.</summary>
+    public static bool AppliesTo(RequestContext request, IEnumerable<RowGrowth> growths) =>
+        AppliesTo(request) && growths.Any(growth => QuotaOf(request, growth.Table, growth.Key) is not null);
+
     /// <summary>Rejects a write to a table without a leader under a limit, because no node knows its size.</summary>
     public static Problem? RejectLeaderless(RequestContext request, string table, ReadOnlyMemory<byte> key) =>
         QuotaOf(request, table, key) is { } quota
@@ -40,7 +57,7 @@ internal sealed class StoredBytes
         AppliesTo(request) ? Reserve(request, RowGrowth.Of(transaction)) : null;
 
     /// <summary>Reserves space for rows. If they do not fit, the result has a rejection, and holds nothing.</summary>
-    public Reservation Reserve(RequestContext request, IEnumerable<RowGrowth> growths)
+    public Reservation Reserve(RequestContext request, IEnumerable<RowGrowth> growths, RemoteWrite? remote = null)
     {
         var reservation = new Reservation();
         if (!AppliesTo(request))
@@ -59,23 +76,27 @@ internal sealed class StoredBytes
             }
 
             var usage = UsageOf(quota.Scope);
-            if (usage.TryAdd(request.Node, quota, bytes) is { } rejection)
+            if (usage.TryAdd(request.Node, quota, bytes, remote, ofScope) is { } rejection)
             {
                 reservation.Dispose();
                 return new Reservation { Rejection = rejection };
             }
 
-            reservation.Add(() => usage.Settle(bytes, reservation.LastsUntilIndex));
+            if (remote is null)
+            {
+                reservation.Add(() => usage.Settle(bytes, reservation.LastsUntilIndex));
+            }
         }
 
         return reservation;
     }
 
     /// <summary>Checks rows that are written later or elsewhere, and so can hold no reservation.</summary>
+    /// <param name="remote">Keeps them counted until it is over.</param>
     /// <returns>Why they do not fit; null if they do.</returns>
-    public Problem? Check(RequestContext request, IEnumerable<RowGrowth> growths)
+    public Problem? Check(RequestContext request, IEnumerable<RowGrowth> growths, RemoteWrite? remote = null)
     {
-        using var reservation = Reserve(request, growths);
+        using var reservation = Reserve(request, growths, remote);
         return reservation.Rejection;
     }
 
@@ -140,13 +161,21 @@ internal sealed class StoredBytes
 
         // The settled writes that a count may still miss.
         private readonly List<(long Index, long Bytes)> _unapplied = [];
+        private readonly List<(RemoteWrite Write, RowGrowth[] Rows)> _remote = [];
 
         private long Estimate => _counted.Size.Bytes + _settled + _pending;
 
-        public Problem? TryAdd(NodeServices node, ScopeQuota quota, long bytes)
+        public Problem? TryAdd(
+            NodeServices node,
+            ScopeQuota quota,
+            long bytes,
+            RemoteWrite? remote,
+            IEnumerable<RowGrowth> growths
+        )
         {
             lock (_gate)
             {
+                var ofEarlierAttempt = 0L;
                 var term = node.Consensus.LedTerm;
                 var isOutdated = term != _countedInTerm || node.Time.GetElapsedTime(_countedAt) > _recountInterval;
                 if (isOutdated || Estimate + bytes > quota.MaxBytes)
@@ -157,10 +186,11 @@ internal sealed class StoredBytes
                     var applied = term == _countedInTerm ? rows.Position.Index : long.MaxValue;
                     _ = _unapplied.RemoveAll(write => write.Index <= applied);
                     _settled = _unapplied.Sum(static write => write.Bytes);
+                    ofEarlierAttempt = CountRemote(rows, remote?.Id);
                     (_countedAt, _countedInTerm) = (node.Time.GetTimestamp(), term);
                 }
 
-                if (Estimate + bytes > quota.MaxBytes)
+                if (Estimate - ofEarlierAttempt + (remote is { IsRetry: true } ? 0 : bytes) > quota.MaxBytes)
                 {
                     return new Problem(
                         ProblemCode.QuotaExceeded,
@@ -169,9 +199,32 @@ internal sealed class StoredBytes
                     );
                 }
 
-                _pending += bytes;
+                if (remote is null)
+                {
+                    _pending += bytes;
+                    return null;
+                }
+
+                // The keys are copied, because they outlive the request's buffers.
+                _remote.Add((remote, [.. growths.Select(static row => row with { Key = row.Key.ToArray() })]));
+                _settled += bytes;
                 return null;
             }
+        }
+
+        /// <summary>Adds what remote writes may still add to the rows, and returns the share of one of them.</summary>
+        private long CountRemote(IRowReader rows, object? id)
+        {
+            _ = _remote.RemoveAll(held => held.Write.IsOver?.Invoke(rows) == true);
+            var share = 0L;
+            foreach (var (write, growths) in _remote.DistinctBy(static held => held.Write.Id))
+            {
+                var bytes = growths.Sum(growth => growth.Over(rows));
+                _settled += bytes;
+                share += write.Id.Equals(id) ? bytes : 0;
+            }
+
+            return share;
         }
 
         public void Settle(long bytes, long untilIndex)

@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Idempotency;
 
 namespace RaftCluster.Node.Api;
 
@@ -211,7 +212,7 @@ internal static class BatchWrite
                 var decided = WriteThrottle.IsNeeded(request, body.Length)
                     ? await DecideThrottledAsync(request, open, body.Length, deadline)
                     : await DecideAsync(request, open, deadline);
-                open = Record(decisions, open, decided);
+                open = Record(request, decisions, open, decided);
             }
 
             var isRemainder = open.Length < items.Length;
@@ -229,7 +230,7 @@ internal static class BatchWrite
             result = await forwarded.SendAsync(request, body, deadline, tries, isRejectedHere: leads);
             if (forwarded.Decisions is { } answered)
             {
-                open = Record(decisions, open, answered);
+                open = Record(request, decisions, open, answered);
                 result = null;
             }
         }
@@ -330,7 +331,7 @@ internal static class BatchWrite
 
     /// <summary>Stores the decisions on the items that were tried.</summary>
     /// <returns>The items to try again. None may overtake an earlier item, or follow a later one.</returns>
-    private static BatchItem[] Record(Decision[] all, BatchItem[] tried, Decision[] decisions)
+    private static BatchItem[] Record(RequestContext request, Decision[] all, BatchItem[] tried, Decision[] decisions)
     {
         List<BatchItem> open = [];
         var isInDoubt = false;
@@ -344,11 +345,38 @@ internal static class BatchWrite
             }
             else if (decisions[at].Proposal is Proposal.Done or Proposal.Accepted)
             {
+                foreach (var item in open)
+                {
+                    all[item.Number] = decisions[at].Proposal is Proposal.Done later
+                        ? DecideOvertaken(request, item, later)
+                        : _undecided;
+                }
+
                 open.Clear();
             }
         }
 
         return isInDoubt ? [] : [.. open];
+    }
+
+    /// <summary>
+    /// Decides an item that is missing from the log, and can't be sent again because a later one is committed. It may
+    /// be invalid, or the retry of an applied write, which the local rows show once they include the later item.
+    /// </summary>
+    private static Decision DecideOvertaken(RequestContext request, BatchItem item, Proposal.Done later)
+    {
+        using var rows = request.ReadRows();
+        if (rows.Position.Index < later.Index)
+        {
+            return _undecided;
+        }
+
+        if (KeyOf(request, item) is { } key && rows.FindReplay(key) is { } stored)
+        {
+            return new Decision(later with { Outcome = stored }, Rejection: null);
+        }
+
+        return Proposals.Prepare(request, item).Rejection is { } invalid ? new(Proposal: null, invalid) : _undecided;
     }
 
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>

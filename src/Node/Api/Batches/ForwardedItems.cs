@@ -1,6 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Identity;
-using RaftCluster.StateMachine.Idempotency;
 
 namespace RaftCluster.Node.Api;
 
@@ -66,34 +64,15 @@ internal sealed class ForwardedItems(BatchItem[] items, BatchRemainder? remainde
     private Decision[] Decide(RequestContext request, Proposal[] responses)
     {
         var decisions = new Decision[items.Length];
-        var lastDone = Array.FindLastIndex(responses, static response => response is Proposal.Done);
         for (var at = 0; at < items.Length; at++)
         {
             // An invalid item is missing from the log too, and its error was in the lost response.
-            var mayBeInvalid =
-                responses[at] is Proposal.NotLeader
-                && (
-                    items[at].Key is null
-                    || (at < lastDone && HasNoOutcome(request, items[at], (Proposal.Done)responses[lastDone]))
-                );
+            var mayBeInvalid = responses[at] is Proposal.NotLeader && items[at].Key is null;
             var rejection = mayBeInvalid ? items[at].Prepare(request).Rejection : null;
             var response = responses[at].IsTableChanged() ? new Proposal.NotLeader() : responses[at];
             decisions[at] = new Decision(rejection is null ? response : null, rejection);
         }
 
         return decisions;
-    }
-
-    /// <summary>
-    /// Whether an item is known not to be a retry of an applied write. It can't be sent again to find out, because a
-    /// later item is committed. In a site, the outcome may be in a receipt.
-    /// </summary>
-    private static bool HasNoOutcome(RequestContext request, BatchItem item, Proposal.Done later)
-    {
-        using var rows = request.ReadRows();
-        return rows.Position.Index >= later.Index
-            && BatchWrite.KeyOf(request, item) is { } key
-            && rows.FindStoredOutcome(key) is null
-            && OwnSite.Read(rows) is null;
     }
 }

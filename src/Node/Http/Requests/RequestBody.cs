@@ -58,7 +58,7 @@ internal static class RequestBody
             call.Aborted
         );
         var hasWaited = !receiving.IsCompleted;
-        var (status, body) = await receiving;
+        var (status, body, waitedForMemory) = await receiving;
         // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
         call.ChargeBody(status == ReceiveStatus.TooLong ? max : body.Length);
         if (hasWaited)
@@ -67,11 +67,16 @@ internal static class RequestBody
             call.RejectionAfterBody ??= call.Route?.Readmit(call);
         }
 
-        if (status == ReceiveStatus.Complete && call.RejectionAfterBody is { } unauthorized)
+        if (waitedForMemory > TimeSpan.Zero && call.HasOptions && !call.MayStartAfter(waitedForMemory))
+        {
+            call.RejectionAfterBody ??= OutOfMemory();
+        }
+
+        if (status == ReceiveStatus.Complete && call.RejectionAfterBody is { } rejection)
         {
             // End the read here, because the caller gets no body to advance over.
             call.Request.BodyReader.AdvanceTo(body.Start, body.End);
-            return (unauthorized, default);
+            return (rejection, default);
         }
 
         var problem = status switch

@@ -156,7 +156,8 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <param name="timeout">How long it may wait for memory.</param>
     /// <param name="isJson">Whether a row and a log entry will be built from it as JSON.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
-    public async ValueTask<(ReceiveStatus Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
+    /// <returns>For a complete body, also how long it has waited for memory.</returns>
+    public async ValueTask<(ReceiveStatus Receipt, ReadOnlySequence<byte> Body, TimeSpan Waited)> ReceiveAsync(
         HttpContext http,
         string? owner,
         int maxLength,
@@ -168,6 +169,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
         var reader = http.Request.BodyReader;
         Reservation? memory = null;
         Timer? stallTimer = null;
+        var waited = TimeSpan.Zero;
         try
         {
             while (true)
@@ -198,18 +200,18 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                         charge = Math.Max(charge, Math.Min(announced ?? 0, maxLength));
                         var body = (Offset: 0L, Length: announced ?? (length + StreamWindow), Received: length);
                         var startedAt = Time.GetTimestamp();
-                        if (!await WaitForMemoryAsync(http, memory, charge, body, timeout, stop))
+                        if (!await WaitForMemoryAsync(http, memory, charge, body, timeout - waited, stop))
                         {
                             return Discard(ReceiveStatus.OutOfMemory, reader, read.Buffer, memory);
                         }
 
-                        timeout -= Time.GetElapsedTime(startedAt);
+                        waited += Time.GetElapsedTime(startedAt);
                     }
                 }
 
                 if (read.IsCompleted)
                 {
-                    return (ReceiveStatus.Complete, read.Buffer);
+                    return (ReceiveStatus.Complete, read.Buffer, waited);
                 }
 
                 if (read.IsCanceled && stallTimer is not null)
@@ -242,7 +244,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
             : length;
 
     /// <summary>Gives up on a body. Its memory is released at once, so that concurrent bodies can complete.</summary>
-    private static (ReceiveStatus Receipt, ReadOnlySequence<byte> Body) Discard(
+    private static (ReceiveStatus Receipt, ReadOnlySequence<byte> Body, TimeSpan Waited) Discard(
         ReceiveStatus why,
         PipeReader reader,
         ReadOnlySequence<byte> received,
@@ -251,7 +253,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     {
         memory?.Dispose();
         reader.AdvanceTo(received.End);
-        return (why, default);
+        return (why, default, default);
     }
 
     /// <summary>Creates a timer that cancels the reader's pending read. It is not started yet.</summary>

@@ -41,6 +41,19 @@ public sealed class HomeRequestTests
     }
 
     [Fact]
+    public async Task Follower_of_a_new_site_does_not_wait_for_the_sites_id()
+    {
+        var pair = await TestNode.PairAsync(static options => options with { Site = "us" });
+        await using var leader = pair.Leader;
+        await using var follower = pair.Follower;
+        leader.Consensus.EntryTime = static () => (DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + 1000) * 1000;
+
+        await leader.WriteAsync("PUT", "/v1/kv/a", "1");
+
+        await Eventually.HoldsAsync("the follower knows the id", () => follower.Services.Sites.HasIdentity);
+    }
+
+    [Fact]
     public async Task Imported_row_may_be_as_long_as_at_its_home()
     {
         await using var eu = await StartAsync("eu");

@@ -88,6 +88,24 @@ public sealed class ConflictTests
         Assert.Equal("1", (await node.GetAsync(Row))["Raft-Conflicts"]);
     }
 
+    [Theory]
+    [InlineData(8, "Accept: */*", 409)]
+    [InlineData(9, "Accept: */*", 409)]
+    [InlineData(9, "If-None-Match: *", 412)]
+    public async Task Resolution_does_not_replay_the_failure_of_a_plain_write(int version, string header, int status)
+    {
+        const string Key = "Idempotency-Key: k";
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.StateVersion = version;
+        await ConflictAsync(node, isShared: true, "prompt");
+        var resolve = $"Raft-Resolve: {(await node.GetAsync($"{Row}?conflicts=true")).Json.GetProperty("context")}";
+        Assert.Equal(status, (await node.SendAsync("PUT", Row, "{}", Key, header)).Status);
+
+        Assert.Equal(422, (await node.SendAsync("PUT", Row, "{}", Key, header, resolve)).Status);
+
+        Assert.Equal(status, (await node.SendAsync("PUT", Row, "{}", Key, header)).Status);
+    }
+
     [Fact]
     public async Task Pages_follow_each_other_and_a_table_without_conflicts_is_rejected()
     {

@@ -122,10 +122,21 @@ public sealed class LostResponseTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(false, 404)]
-    [InlineData(true, 503)]
-    public async Task Invalid_item_with_a_key_gets_its_error_unless_it_was_applied(bool wasApplied, int status)
+    [InlineData(false, false, 404)]
+    [InlineData(false, true, 404)]
+    [InlineData(true, false, 200)]
+    [InlineData(true, true, 200)]
+    public async Task Invalid_item_with_a_key_gets_its_error_unless_it_was_applied(
+        bool wasApplied,
+        bool isSite,
+        int status
+    )
     {
+        if (isSite)
+        {
+            Assert.InRange((await _leader.SendAsync("PUT", "/v1/sites/eu", """{"own":true}""", Json)).Status, 200, 201);
+        }
+
         const string Item = """{"op":"delete","table":"t","key":"a","idempotencyKey":"probed"}""";
         await _leader.SendAsync("POST", "/v1/batch", $$"""{"items":[{{(wasApplied ? Item : Add)}}]}""", Json);
         await _leader.SendAsync("DELETE", "/v1/tables/t");
@@ -137,6 +148,7 @@ public sealed class LostResponseTests : IAsyncLifetime
 
         var items = (await FailOverDuringAsync(sent)).Json.GetProperty("items").EnumerateArray();
         Assert.Equal([status, 200], items.Select(item => item.GetProperty("status").GetInt32()));
+        Assert.Equal(wasApplied, items.First().TryGetProperty("replayed", out _));
     }
 
     [Fact]

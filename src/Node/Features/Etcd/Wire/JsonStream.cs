@@ -148,7 +148,7 @@ internal sealed class JsonStream(
     {
         // Base64 takes 4 characters for every 3 bytes.
         var maxBodyLength = maxLength / 3 * 4;
-        var (status, body) = await bodies.ReceiveAsync(
+        var (status, body, _) = await bodies.ReceiveAsync(
             http,
             Call?.BudgetOwner,
             maxBodyLength,

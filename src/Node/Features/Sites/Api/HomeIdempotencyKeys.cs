@@ -96,6 +96,9 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers));
     }
 
+    /// <summary>Whether an earlier attempt of this request may have been applied, here or at another site.</summary>
+    public bool MayBeApplied(NodeServices node) => FindMarker(node) is Outcome.Replayed || WasDecidedLocally(node);
+
     /// <summary>Whether a failover may have moved the client here since an attempt at another site.</summary>
     public bool MayHaveMoved(NodeServices node)
     {

@@ -89,7 +89,14 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     public async ValueTask WriteAsync(HomeIdempotencyKeys? keys)
     {
         using var deadline = request.StartDeadline();
+        var checkedRoute = _route;
         await WaitForCatchUpAsync(deadline);
+        if (_route.RemoteHome is not null && StoredBytes.AppliesTo(request))
+        {
+            // The caller's quota was checked only if the first route led to another site. Otherwise it must retry.
+            _route = checkedRoute;
+        }
+
         // Respond here if this site has stored an outcome under the idempotency key, or if the client forbids
         // forwarding the write.
         var hasLocalOutcome = keys?.WasDecidedLocally(request.Node) == true;
@@ -216,11 +223,13 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         else if (homeHasRow && request.Options.IfMatch is { Any: false })
         {
             // The If-Match lists entity tags of this site. None can match the home's version, which is not here yet.
+            channel.ChargeRead();
             await request.RejectAsync(ChangedAtHomeError(site));
         }
         else
         {
             // There is no local revision to respond with, so the client gets the home's response without a tag.
+            channel.ChargeRead();
             await channel.RelayAsync(reply);
         }
     }

@@ -26,6 +26,9 @@ internal interface IHomeChannel
     /// <summary>Queries a site for the row's revision there, and optionally for the id of its version.</summary>
     ValueTask<HomeReply> QueryRowAsync(SiteRow site, bool withVersion, Deadline deadline);
 
+    /// <summary>Charges the caller for a read at the home. One that is served locally pays only for that.</summary>
+    void ChargeRead();
+
     /// <summary>Serves the request in this cluster.</summary>
     ValueTask RespondLocallyAsync();
 

@@ -66,7 +66,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
     protected override bool MayHaveCaused(Outcome first) =>
         first
             is Outcome.Transacted { Results: [OperationResult.Merged or OperationResult.Ranged] }
-                or Outcome.Failed
+                or Outcome.Failed { Kind: not FailureKind.ConflictOpen }
                 or Outcome.Fenced;
 
     public override Result Conclude(RequestContext request, Outcome outcome)

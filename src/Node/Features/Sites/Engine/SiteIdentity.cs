@@ -30,7 +30,23 @@ internal sealed class SiteIdentity
     }
 
     /// <summary>Completes once the site has its id, or at once if it needs no new one. Writes wait for it.</summary>
-    public Task Assigned => _assigned.Task;
+    public Task Assigned
+    {
+        get
+        {
+            // A follower learns only from the rows that its leader has stored the id.
+            if (!_assigned.Task.IsCompleted)
+            {
+                using var rows = _local.Store.Read();
+                if (OwnSite.Read(rows)?.Cluster == _options.ClusterId)
+                {
+                    _ = _assigned.TrySetResult();
+                }
+            }
+
+            return _assigned.Task;
+        }
+    }
 
     /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
     public async Task EnsureAsync(CancellationToken leadershipEnded)

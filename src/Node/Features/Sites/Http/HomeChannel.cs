@@ -27,6 +27,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     // arrived here. A response from this site's own rows goes back to this value.
     private readonly OtherSites? _seenBefore = call.Options.OtherSites;
 
+    private string _costOfRead = "";
+
     /// <summary>
     /// The path to request at the other site. It is built from the key that was checked, because the client's text
     /// could name another row once it is normalized.
@@ -42,6 +44,9 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// <summary>A JSON field to add to a batch for a site that stores receipts; null for none.</summary>
     public byte[]? Originals { get; init; }
 
+    /// <summary>The latest reply after which the request may have written rows at a site; null for none.</summary>
+    public (string Site, HomeReply Reply)? Effect { get; private set; }
+
     /// <summary>The local lease that a request for a single row names; 0 for none.</summary>
     public long Lease => row is null ? 0 : EarlyRejection.LeaseNamed(call);
 
@@ -56,7 +61,13 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             ? await call.Api.Get<SiteService>().GetClaimAsync(deadline.Token)
             : default;
         var headers = HeadersFor(site, when, claim);
-        return await ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), headers, deadline);
+        var reply = await ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), headers, deadline);
+        if (!reply.IsDeclined && reply is not HomeResponse { Status: >= 400 and < 500 })
+        {
+            Effect = (site.Name, reply);
+        }
+
+        return reply;
     }
 
     /// <summary>
@@ -67,6 +78,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         withVersion
             ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
             : ExchangeAsync(site, HttpMethods.Head, Path, [], deadline);
+
+    public void ChargeRead() => call.ChargeReportedCost(_costOfRead);
 
     public ValueTask RespondLocallyAsync()
     {
@@ -252,12 +265,17 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         }
     }
 
-    /// <summary>Charges the client with what the other site reports as the cost of the request.</summary>
+    /// <summary>Charges the client with what the other site reports as the cost of a write.</summary>
     private void ChargeCaller(HttpResponseMessage response)
     {
-        if (response.Headers.NonValidated.TryGetValues(HeaderNames.Cost, out var cost))
+        var cost = response.Headers.NonValidated.TryGetValues(HeaderNames.Cost, out var text) ? text.ToString() : "";
+        if (call.IsWrite)
         {
-            call.ChargeReportedCost(cost.ToString());
+            call.ChargeReportedCost(cost);
+        }
+        else
+        {
+            _costOfRead = cost;
         }
     }
 

@@ -26,6 +26,15 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     /// <summary>The body of a successful write; otherwise null.</summary>
     public JsonObject? Json { get; private init; }
 
+    /// <summary>Whether <see cref="HomeReply.WrittenRevision"/> includes every effect of the write.</summary>
+    public bool IsSettled =>
+        Json is not null
+        && FlattenResults(Json)
+            .All(static result =>
+                !result.Part.ContainsKey("accepted")
+                && (string?)result.Part["problem"]?["outcome"] is null or "not-applied"
+            );
+
     /// <summary>Classifies a response by its status and its error code, and reads its headers.</summary>
     public static HomeResponse Of(HttpResponseMessage response, byte[] body)
     {

@@ -126,27 +126,21 @@ internal sealed class SharedHandlers : ISharedHandlers
 
     private static ValueTask SendTransactionAsync(Call call, HomeRoute route, TransactionInput input, byte[] body)
     {
-        if (CheckQuota(call, route, GrowthOf(input)) is { } overQuota)
-        {
-            return call.RejectAsync(overQuota);
-        }
-
         var channel = new HomeChannel(
             call,
             row: null,
             body,
             () => WritePath.RunAsync(call, new TransactionWrite(input), body)
         );
-        return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(HomeIdempotencyKeys.Of(call, body));
+        var keys = HomeIdempotencyKeys.Of(call, body);
+        var write = new HomeWrite(call, route, channel, isSingleRow: false);
+        return HomeQuota.Of(call, route, GrowthOf(call, [input])) is { } quota
+            ? quota.WriteAsync(write, channel, keys, body)
+            : write.WriteAsync(keys);
     }
 
     private static ValueTask SendBatchAsync(Call call, HomeRoute route, BatchItem[] items, byte[] body)
     {
-        if (CheckQuota(call, route, items.SelectMany(static item => GrowthOf(item.Input))) is { } overQuota)
-        {
-            return call.RejectAsync(overQuota);
-        }
-
         // These are the items' idempotency keys; null if no item has one. A limited caller may use only some rows.
         var keys = HomeIdempotencyKeys.Of(call, items, body);
         var sent =
@@ -158,7 +152,9 @@ internal sealed class SharedHandlers : ISharedHandlers
                     ? OriginalsOf(call, items)
                     : null,
         };
-        return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(keys);
+        var write = new HomeWrite(call, route, channel, isSingleRow: false);
+        var quota = HomeQuota.Of(call, route, GrowthOf(call, items.Select(static item => item.Input)));
+        return quota is null ? write.WriteAsync(keys) : quota.WriteAsync(write, channel, keys, body, items.Length);
     }
 
     /// <summary>Checks a request for one row, and lets <see cref="HomeWrite"/> serve it.</summary>
@@ -172,8 +168,6 @@ internal sealed class SharedHandlers : ISharedHandlers
         if (problem is null && call.IsWrite)
         {
             (problem, body) = await PeekBodyAsync(call);
-            RowGrowth growth = new(route.Table, route.Key, body.Length, Replaces: HttpMethods.IsPut(call.Method));
-            problem ??= HttpMethods.IsDelete(call.Method) ? null : CheckQuota(call, route, [growth]);
         }
 
         if (problem is not null)
@@ -182,13 +176,18 @@ internal sealed class SharedHandlers : ISharedHandlers
             return;
         }
 
-        var homeWrite = new HomeWrite(
-            call,
-            route,
-            new HomeChannel(call, route, body, () => serveLocally(call)),
-            isSingleRow: true
-        );
-        await (call.IsWrite ? homeWrite.WriteAsync(HomeIdempotencyKeys.Of(call, body)) : homeWrite.ReadAsync());
+        var channel = new HomeChannel(call, route, body, () => serveLocally(call));
+        var homeWrite = new HomeWrite(call, route, channel, isSingleRow: true);
+        if (!call.IsWrite)
+        {
+            await homeWrite.ReadAsync();
+            return;
+        }
+
+        var keys = HomeIdempotencyKeys.Of(call, body);
+        RowGrowth growth = new(route.Table, route.Key, body.Length, Replaces: HttpMethods.IsPut(call.Method));
+        var quota = HttpMethods.IsDelete(call.Method) ? null : HomeQuota.Of(call, route, [growth]);
+        await (quota is null ? homeWrite.WriteAsync(keys) : quota.WriteAsync(homeWrite, channel, keys, body));
     }
 
     /// <summary>
@@ -249,10 +248,16 @@ internal sealed class SharedHandlers : ISharedHandlers
         return Encoding.UTF8.GetBytes($"\"{BatchWrite.OriginalsMember}\":{new JsonArray([.. texts]).ToJsonString()}");
     }
 
-    /// <summary>The home does not know the caller, so its limit on stored bytes is checked by the rows here.</summary>
-    private static Problem? CheckQuota(Call call, HomeRoute route, IEnumerable<RowGrowth> growths) =>
-        route.RemoteHome is null ? null : call.Api.StoredBytes.Check(call, growths);
+    private static IEnumerable<RowGrowth> GrowthOf(Call call, IEnumerable<TransactionInput> inputs) =>
+        RowGrowth.Of(inputs.SelectMany(static input => input.Then.Concat(input.Else)).Select(one => Bind(call, one)));
 
-    private static IEnumerable<RowGrowth> GrowthOf(TransactionInput input) =>
-        RowGrowth.Of(input.Then.Concat(input.Else).Select(static operation => operation.Parsed));
+    /// <summary>An operation has its value only once it is bound. The home rejects an invalid one.</summary>
+    private static Operation Bind(Call call, OperationInput operation)
+    {
+        using var rows = call.ReadRows();
+        var table = call.Api.Definitions.Find(rows, operation.Table, rows.Position.Revision);
+        return table is not null && operation.Bind(table, call.CaptureMoment(), out var bound) is null
+            ? bound
+            : operation.Parsed;
+    }
 }

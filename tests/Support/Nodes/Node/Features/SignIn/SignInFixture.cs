@@ -43,6 +43,7 @@ public abstract class SignInFixture : IAsyncLifetime
                 {
                     Security = security,
                     IssuerAllow = allowed,
+                    SiteTokens = $"{_file}.sites",
                     FeedProgress = TimeSpan.FromMilliseconds(50),
                 },
             ApiTime
@@ -59,6 +60,7 @@ public abstract class SignInFixture : IAsyncLifetime
         await Leader.DisposeAsync();
         Provider.Dispose();
         File.Delete(_file);
+        File.Delete($"{_file}.sites");
         GC.SuppressFinalize(this);
     }
 
