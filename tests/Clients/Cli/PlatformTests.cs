@@ -41,9 +41,10 @@ public sealed class PlatformTests : IDisposable
         await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{},"conflicts":"record"}""");
         await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"city":"Oslo"}""");
         await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"city":"Rome"}""");
-        await File.WriteAllTextAsync(Data, """{"city":"Tromsø"}""", Cancellation);
+        var file = _folder.Sub("ada's city");
+        await File.WriteAllTextAsync(file, """{"city":"Tromsø"}""", Cancellation);
         var prompt = new Prompt { Endpoints = node.Self.Url.ToString(), Time = new(jumps: false) };
-        var command = $"{(OperatingSystem.IsWindows() ? "type" : "cat")} \"{Data}\"";
+        var command = $"{(OperatingSystem.IsWindows() ? "type" : "cat")} \"{file}\"";
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("conflict", "watch", "t", "--once", "--exec", command));
 
