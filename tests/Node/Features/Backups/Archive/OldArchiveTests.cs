@@ -414,6 +414,7 @@ public sealed class OldArchiveTests : IAsyncLifetime
     [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, false), InlineData(true, true)]
     public async Task Each_listed_time_can_be_restored(bool isEncrypted, bool hasSegment)
     {
+        Needs.ChaCha20();
         _node.Node.Consensus.StateVersion = EntryFormats.OfNewBackupParts;
         var backups = _node.Node.Backups;
         await _node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
