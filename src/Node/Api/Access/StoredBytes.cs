@@ -100,6 +100,22 @@ internal sealed class StoredBytes
         return reservation.Rejection;
     }
 
+    /// <summary>The growth of transactions that another site, their home, will apply.</summary>
+    public static IEnumerable<RowGrowth> GrowthOf(RequestContext request, IEnumerable<TransactionInput> inputs) =>
+        RowGrowth.Of(
+            inputs.SelectMany(static input => input.Then.Concat(input.Else)).Select(one => Bind(request, one))
+        );
+
+    /// <summary>An operation has its value only once it is bound. The home rejects an invalid one.</summary>
+    private static Operation Bind(RequestContext request, OperationInput operation)
+    {
+        using var rows = request.ReadRows();
+        var table = request.Node.Definitions.Find(rows, operation.Table, rows.Position.Revision);
+        return table is not null && operation.Bind(table, request.CaptureMoment(), out var bound) is null
+            ? bound
+            : operation.Parsed;
+    }
+
     /// <summary>
     /// The quota for a row. Of several scopes that contain it, the most generous counts, and <c>Quotas</c> lists that
     /// one first. Null if there is no limit.

@@ -134,7 +134,7 @@ internal sealed class SharedHandlers : ISharedHandlers
         );
         var keys = HomeIdempotencyKeys.Of(call, body);
         var write = new HomeWrite(call, route, channel, isSingleRow: false);
-        return HomeQuota.Of(call, route, GrowthOf(call, [input])) is { } quota
+        return HomeQuota.Of(call, route, StoredBytes.GrowthOf(call, [input])) is { } quota
             ? quota.WriteAsync(write, channel, keys, body)
             : write.WriteAsync(keys);
     }
@@ -153,7 +153,7 @@ internal sealed class SharedHandlers : ISharedHandlers
                     : null,
         };
         var write = new HomeWrite(call, route, channel, isSingleRow: false);
-        var quota = HomeQuota.Of(call, route, GrowthOf(call, items.Select(static item => item.Input)));
+        var quota = HomeQuota.Of(call, route, StoredBytes.GrowthOf(call, items.Select(static item => item.Input)));
         return quota is null ? write.WriteAsync(keys) : quota.WriteAsync(write, channel, keys, body, items.Length);
     }
 
@@ -246,18 +246,5 @@ internal sealed class SharedHandlers : ISharedHandlers
             (JsonNode)(BatchWrite.KeyOf(call, item) is { } key ? $"{key.RequestHash}{key.Key}" : "")
         );
         return Encoding.UTF8.GetBytes($"\"{BatchWrite.OriginalsMember}\":{new JsonArray([.. texts]).ToJsonString()}");
-    }
-
-    private static IEnumerable<RowGrowth> GrowthOf(Call call, IEnumerable<TransactionInput> inputs) =>
-        RowGrowth.Of(inputs.SelectMany(static input => input.Then.Concat(input.Else)).Select(one => Bind(call, one)));
-
-    /// <summary>An operation has its value only once it is bound. The home rejects an invalid one.</summary>
-    private static Operation Bind(Call call, OperationInput operation)
-    {
-        using var rows = call.ReadRows();
-        var table = call.Api.Definitions.Find(rows, operation.Table, rows.Position.Revision);
-        return table is not null && operation.Bind(table, call.CaptureMoment(), out var bound) is null
-            ? bound
-            : operation.Parsed;
     }
 }
