@@ -5,7 +5,6 @@ namespace RaftCluster.Tests;
 /// <summary>The permissions of users other than a file's owner.</summary>
 internal static class OtherUsers
 {
-    private const AccessControlSections Access = AccessControlSections.Access;
     private const string Everyone = ";WD)";
 
     /// <summary>Makes a directory's new files inherit rights for everyone. On Unix, the usual umask does that.</summary>
@@ -14,7 +13,7 @@ internal static class OtherUsers
         if (OperatingSystem.IsWindows())
         {
             var open = new DirectorySecurity();
-            open.SetSecurityDescriptorSddlForm($"D:P(A;OICI;FA;;{Everyone}", Access);
+            open.SetSecurityDescriptorSddlForm($"D:P(A;OICI;FA;;{Everyone}", AccessControlSections.Access);
             new DirectoryInfo(directory).SetAccessControl(open);
         }
     }
@@ -26,7 +25,9 @@ internal static class OtherUsers
             return (File.GetUnixFileMode(path) & (UnixFileMode)0b000_111_111) != 0;
         }
 
-        var rules = new FileSecurity(path, Access).GetSecurityDescriptorSddlForm(Access);
+        var rules = new FileSecurity(path, AccessControlSections.Access).GetSecurityDescriptorSddlForm(
+            AccessControlSections.Access
+        );
         return rules.Contains(Everyone, StringComparison.Ordinal);
     }
 }

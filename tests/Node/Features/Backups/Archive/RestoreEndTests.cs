@@ -133,7 +133,7 @@ public sealed class RestoreEndTests : IDisposable
         (await RunAsync(Restore)).Reaches(node.Node.Store.Applied);
     }
 
-    private static byte[]? ProgressIn(IStateMachine rows)
+    private static byte[]? ProgressIn(RowStore rows)
     {
         using var view = rows.Read();
         return view.ProgressOf("s", ProgressPart.Position)?.ToArray();
