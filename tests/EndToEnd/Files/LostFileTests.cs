@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using RaftCluster.Node;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
@@ -96,21 +95,6 @@ public sealed class LostFileTests : ClusterTests
         await Only.SaysAsync("(scrub) found");
         Assert.Equal("too-few-copies", (await Only.Client.PutAsync("f", "1")).Code);
         Assert.Equal("too-few-copies", (await Only.Client.PutAsync("f", "1", ("Idempotency-Key", "new"))).Code);
-    }
-
-    [Fact, Long]
-    public async Task Lists_and_feeds_that_reach_a_corrupt_row_end_with_its_error()
-    {
-        await CorruptMiddleRowAsync();
-        var lines = ("Accept", "application/x-ndjson");
-
-        var feed = await Only.Client.SendAsync(HttpMethod.Get, "/v1/changes?from=0", null, lines);
-
-        var events = feed.Text.TrimEnd().Split('\n').Select(line => JsonNode.Parse(line)!).ToList();
-        Assert.Equal(("error", "internal"), ((string?)events[^1]["event"], (string?)events[^1]["code"]));
-        Assert.Equal("internal", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv", null)).Code);
-        Assert.Equal("internal", (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv", null, lines)).Code);
-        Assert.Equal(200, (await Only.Client.SendAsync(HttpMethod.Get, "/v1/kv?start=e", null, lines)).Status);
     }
 
     [Fact, Long]

@@ -3,6 +3,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -93,6 +94,11 @@ internal sealed partial class TestConsensus(
     public ConsensusStatus Status => Shown(Seen);
 
     public int StateVersion { get; set; }
+
+    /// <summary>Whether it survives corrupt rows, as a cluster's only voter does.</summary>
+    public bool ContainsCorruption { get; set; }
+
+    public bool TryContain(StorageException failed) => ContainsCorruption;
 
     public ulong? SessionNonce { get; set; } = 0;
 

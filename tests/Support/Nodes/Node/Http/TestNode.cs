@@ -43,6 +43,8 @@ internal sealed class TestNode : IAsyncDisposable
 
     public RowStore Store { get; }
 
+    public string StoreFolder => Path.Combine(_folder.Path, "rows");
+
     public TestConsensus Consensus { get; }
 
     public LeaseService Leases { get; }
