@@ -13,6 +13,7 @@ using RaftCluster.Chaos.Flood;
 using RaftCluster.Chaos.Runs;
 using RaftCluster.Chaos.Scenarios;
 using RaftCluster.Chaos.Sites;
+using RaftCluster.Chaos.Soak;
 
 // Time enough to end the nodes and to unmount their disks when this process is asked to stop.
 var configuration = new InvocationConfiguration
@@ -38,6 +39,7 @@ static RootCommand CreateRoot()
     {
         TestCommand.Create(),
         RunCommand.Create(),
+        SoakCommand.Create(),
         RunCommand.CreateCheck(),
         RunCommand.CreateList(),
     };

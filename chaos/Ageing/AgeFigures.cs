@@ -79,7 +79,7 @@ internal sealed class AgeFigures
     }
 
     /// <summary>Nodes remove files meanwhile. Exists reads the length too, so that can't fail later.</summary>
-    private static List<FileInfo> FilesIn(string folder)
+    public static List<FileInfo> FilesIn(string folder)
     {
         try
         {

@@ -13,6 +13,8 @@ internal sealed class Growth(string name, double noise)
 
     private readonly List<double> _samples = [];
 
+    public string Name => name;
+
     public void Add(double sample) => _samples.Add(sample);
 
     /// <summary>
@@ -43,7 +45,7 @@ internal sealed class Growth(string name, double noise)
         return 4 * MedianOf(changes.Select(change => Math.Abs(change - usual))) / Math.Sqrt(_samples.Count / 4.0);
     }
 
-    private string Medians() =>
+    public string Medians() =>
         string.Join(
             ", ",
             Enumerable.Range(0, 4).Select(quarter => MedianOf(quarter).ToString("0.##", CultureInfo.InvariantCulture))

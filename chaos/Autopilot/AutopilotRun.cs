@@ -43,7 +43,8 @@ internal sealed class AutopilotRun(JudgedRun run, CancellationToken stop)
         }
 
         await using var fleet = new Fleet(NodeProgram.Find(run.Options.Program), run.Options.Folder);
-        (HttpConnection.Token.Value, HttpConnection.Authority.Value) = (fleet.Token, fleet.Authority);
+        HttpConnection.Token.Value = fleet.Credentials.Token;
+        HttpConnection.Authority.Value = fleet.Credentials.Authority;
         var founders = Enumerable.Range(1, run.Options.Nodes).Select(at => Fleet.NewAddress($"n{at}")).ToList();
         _nodes = [.. founders.Select(at => fleet.Start(at, "--members", string.Join(',', founders)))];
         await RequireAsync("the cluster starts", IsSettledAsync);

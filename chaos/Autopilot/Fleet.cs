@@ -1,6 +1,3 @@
-using System.Net;
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Autopilot;
@@ -10,42 +7,21 @@ internal sealed class Fleet(NodeProgram program, string folder) : IAsyncDisposab
 {
     private readonly Dictionary<NodeProcess, MemberAddress> _started = [];
 
-    public X509Certificate2 Authority { get; } = CreateAuthority();
+    public Credentials Credentials { get; } = new();
 
-    public string Token { get; } = RandomNumberGenerator.GetHexString(32);
-
-    public static MemberAddress NewAddress(string name)
-    {
-        var free = MemberAddress.Make(1)[0];
-        return new(name, new Uri($"https://{free.Url.Authority}"), free.Peer);
-    }
+    public static MemberAddress NewAddress(string name) => MemberAddress.Make(1, hasTls: true)[0] with { Id = name };
 
     public MemberAddress AddressOf(NodeProcess node) => _started[node];
 
     public NodeProcess Start(MemberAddress at, params string[] membership)
     {
         var machine = Directory.CreateDirectory(Path.Combine(folder, $"machine{_started.Count + 1}-{at.Id}")).FullName;
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest($"CN={at.Id}", key, HashAlgorithmName.SHA256);
-        var names = new SubjectAlternativeNameBuilder();
-        names.AddDnsName(at.Id);
-        names.AddIpAddress(IPAddress.Loopback);
-        request.CertificateExtensions.Add(names.Build());
-        using var certificate = request.Create(
-            Authority,
-            Authority.NotBefore,
-            Authority.NotAfter,
-            RandomNumberGenerator.GetBytes(8)
-        );
         string[] arguments =
         [
             .. $"--node {at.Id} --http {at.Url} --peer {at.Peer} --replace-dead-voters 3s --exit-with-parent".Split(
                 ' '
             ),
-            .. FileOption("tls-cert", certificate.ExportCertificatePem()),
-            .. FileOption("tls-key", key.ExportPkcs8PrivateKeyPem()),
-            .. FileOption("tls-ca", Authority.ExportCertificatePem()),
-            .. FileOption("admin-token-file", Token),
+            .. Credentials.Issue(at.Id, machine),
             "--data",
             Path.Combine(machine, "data"),
             .. membership,
@@ -61,12 +37,6 @@ internal sealed class Fleet(NodeProgram program, string folder) : IAsyncDisposab
         _started[node] = at;
         node.Start();
         return node;
-
-        string[] FileOption(string name, string content)
-        {
-            File.WriteAllText(Path.Combine(machine, name), content);
-            return [$"--{name}", Path.Combine(machine, name)];
-        }
     }
 
     public async ValueTask DisposeAsync()
@@ -76,14 +46,6 @@ internal sealed class Fleet(NodeProgram program, string folder) : IAsyncDisposab
             await node.DisposeAsync();
         }
 
-        Authority.Dispose();
-    }
-
-    private static X509Certificate2 CreateAuthority()
-    {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest("CN=chaos", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        return request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddYears(1));
+        Credentials.Dispose();
     }
 }

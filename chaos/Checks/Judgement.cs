@@ -3,6 +3,7 @@ using RaftCluster.Chaos.Checks.Registers;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Indexes;
 using RaftCluster.Chaos.Leaderless;
+using RaftCluster.Chaos.Soak;
 using RaftCluster.Chaos.Subscriptions;
 
 namespace RaftCluster.Chaos.Checks;
@@ -180,6 +181,29 @@ internal sealed record Judgement(
                 .Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation) && !IsOfIndexes(violation))
                 .Select(Ended)
         );
+        if (history.Samples is [_, ..] samples)
+        {
+            Check(
+                "memory, open files, disk use and latency level off",
+                LevelCheck.IsLongEnough(samples) ? samples.Count(sample => sample.Period >= SoakPeriod.Recovery) : 0,
+                LevelCheck.Judge(samples, unjudged.Add)
+            );
+            Check(
+                "lasting faults fire their alerts",
+                samples.Count(sample => sample.Fault is not null),
+                AlertCheck.Missing(history, unjudged.Add)
+            );
+            Check(
+                "quiet periods fire no alert",
+                samples.Count(AlertCheck.IsQuiet),
+                AlertCheck.False(samples, unjudged.Add)
+            );
+            if (history.End is null)
+            {
+                unjudged.AddRange(samples.SelectMany(sample => sample.Violations ?? []));
+            }
+        }
+
         return new Judgement(violations, unjudged, checks) { CommandFailed = commandFailed };
     }
 

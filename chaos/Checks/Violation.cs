@@ -125,6 +125,9 @@ internal enum Promise
 
     /// <summary>A bounded read has every write that is older than the staleness which it allows.</summary>
     StalenessIsBounded,
+
+    /// <summary>A lasting fault fires its alerts, and a healthy cluster fires none.</summary>
+    AlertsAreAccurate,
 }
 
 /// <summary>A violation of a guarantee, found by a check.</summary>

@@ -7,7 +7,7 @@ namespace RaftCluster.Chaos.Cluster;
 internal sealed record MemberAddress(string Id, Uri Url, string Peer)
 {
     /// <summary>Creates addresses on free ports for the nodes n1, n2, ….</summary>
-    public static IReadOnlyList<MemberAddress> Make(int count)
+    public static IReadOnlyList<MemberAddress> Make(int count, bool hasTls = false)
     {
         var ports = FreePorts.Find(2 * count);
         return
@@ -16,7 +16,7 @@ internal sealed record MemberAddress(string Id, Uri Url, string Peer)
                 .Range(0, count)
                 .Select(at => new MemberAddress(
                     $"n{at + 1}",
-                    new Uri($"http://127.0.0.1:{ports[at]}"),
+                    new Uri($"{(hasTls ? "https" : "http")}://127.0.0.1:{ports[at]}"),
                     $"127.0.0.1:{ports[count + at]}"
                 )),
         ];

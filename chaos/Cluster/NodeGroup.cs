@@ -65,6 +65,7 @@ internal sealed class NodeGroup : IAsyncDisposable
                     volumes.Add(await LoopVolume.CreateAsync(folder, member.Id, VolumeBytes));
                 }
 
+                var replica = nodes.Count - founders.Count;
                 string[] arguments =
                 [
                     "--node",
@@ -75,10 +76,11 @@ internal sealed class NodeGroup : IAsyncDisposable
                     member.Url.GetLeftPart(UriPartial.Authority),
                     "--peer",
                     member.Peer,
-                    .. MembershipOf(nodes.Count - founders.Count, founders, setup),
+                    .. MembershipOf(replica, founders, setup),
                     // The nodes exit when this process does, however it ends.
                     "--exit-with-parent",
                     .. setup.Options,
+                    .. setup.OptionsOf?.Invoke(member.Id, replica >= 0 && replica < setup.Replicas) ?? [],
                 ];
                 var environment = setup.EnvironmentOf?.Invoke(member.Id) ?? new Dictionary<string, string>();
                 nodes.Add(

@@ -6,9 +6,14 @@ namespace RaftCluster.Chaos.Cluster;
 /// <param name="Path">The path of its .NET assembly or native executable.</param>
 internal sealed record NodeProgram(string Path)
 {
+    /// <summary>A wrapper command that execs it, also for its offline tools; empty for none.</summary>
+    public IReadOnlyList<string> Launcher { get; init; } = [];
+
     /// <summary>The command line that precedes its arguments.</summary>
     public IReadOnlyList<string> Command =>
-        IsAssembly ? [Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet", Path] : [Path];
+        IsAssembly
+            ? [.. Launcher, Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet", Path]
+            : [.. Launcher, Path];
 
     /// <summary>Whether the runtime runs it.</summary>
     public bool IsAssembly => Path.EndsWith(".dll", StringComparison.Ordinal);

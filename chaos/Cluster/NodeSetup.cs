@@ -9,6 +9,9 @@ internal sealed record NodeSetup
     /// <summary>Further options of every node.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
+    /// <summary>Returns further options from a node's name and whether it is a replica; null for none.</summary>
+    public Func<string, bool, IReadOnlyList<string>>? OptionsOf { get; init; }
+
     /// <summary>Returns a node's additional environment variables; null for none.</summary>
     public Func<string, IReadOnlyDictionary<string, string>>? EnvironmentOf { get; init; }
 

@@ -12,6 +12,7 @@ namespace RaftCluster.Chaos.History;
 [JsonDerivedType(typeof(DeliveryRecord), "delivery")]
 [JsonDerivedType(typeof(ProgressRecord), "progress")]
 [JsonDerivedType(typeof(CommandRecord), "command")]
+[JsonDerivedType(typeof(SampleRecord), "sample")]
 [JsonDerivedType(typeof(EndRecord), "end")]
 internal abstract record HistoryRecord;
 

@@ -66,6 +66,7 @@ internal sealed class Journal : IDisposable
             _records.Add(record);
             JsonSerializer.Serialize(_file, record, HistoryJson.Default.HistoryRecord);
             _file.WriteByte((byte)'\n');
+            _file.Flush();
         }
     }
 

@@ -34,6 +34,9 @@ internal sealed class RunHistory
                 case CommandRecord command:
                     Command = command;
                     break;
+                case SampleRecord sample:
+                    Samples.Add(sample);
+                    break;
                 case EndRecord end:
                     End = end;
                     break;
@@ -63,6 +66,9 @@ internal sealed class RunHistory
 
     /// <summary>What the cluster said of the subscriptions, in order.</summary>
     public List<ProgressRecord> Progress { get; } = [];
+
+    /// <summary>The samples of a soak test, in order; empty for other runs.</summary>
+    public List<SampleRecord> Samples { get; } = [];
 
     /// <summary>The end of the user's command; null if there was none.</summary>
     public CommandRecord? Command { get; }

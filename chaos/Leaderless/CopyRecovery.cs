@@ -123,6 +123,7 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
     private async Task JoinAsync(NodeProcess former, NodeProcess first)
     {
         var data = Directory.CreateDirectory(DataOf(former)).FullName;
+        await Tool.RunAsync("chown", "--reference", context.Group.DataOf(former), data);
         await Tool.RunAsync("cp", "-a", Path.Combine(context.Group.DataOf(former), "leaderless"), data);
         await StartAsync(former.Id, data, ["--join", first.Http.GetLeftPart(UriPartial.Authority)]);
     }

@@ -54,7 +54,7 @@ internal sealed class Page
         ));
 
     public IEnumerable<Finding> Violations =>
-        from violation in _judged.Violations.Take(RunReport.MostViolations)
+        from violation in _report.Violations
         select new Finding(
             violation.ToString(),
             violation.Evidence.Select(operation => operation.Begin).DefaultIfEmpty(-1).Max(),

@@ -2,6 +2,7 @@ using System.Text;
 using RaftCluster.Chaos.Applications;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Soak;
 
 namespace RaftCluster.Chaos.Report;
 
@@ -22,6 +23,17 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
     private const int OutputLines = 20;
 
     public IReadOnlyList<Gap> Gaps { get; } = Chaos.Checks.Gaps.Measure(history);
+
+    /// <summary>The violations to show. Guarantees take turns, so that one can't crowd out the others.</summary>
+    public IReadOnlyList<Violation> Violations { get; } =
+    [
+        .. judged
+            .Violations.GroupBy(violation => violation.Promise)
+            .SelectMany(same => same.Index())
+            .OrderBy(each => each.Index)
+            .Select(each => each.Item)
+            .Take(MostViolations),
+    ];
 
     /// <summary>The verdict in sentences: one on the command, if there was any, and one on the cluster.</summary>
     public string Headline =>
@@ -61,6 +73,11 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
     {
         get
         {
+            if (history.Samples.Count > 0)
+            {
+                return SoakReport.Figures(history);
+            }
+
             var isLong = history.Operations.Any(operation => operation.Begin >= 30 * TimeSpan.MicrosecondsPerMinute);
             string[] columns = isLong ? ["Figure", "Value", "Target for a 30-minute run", ""] : ["Figure", "Value"];
             var rows =
@@ -118,11 +135,15 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
         }
     }
 
-    /// <summary>Writes both.</summary>
+    /// <summary>Writes both, and the plot of a soak test.</summary>
     public void Save()
     {
         File.WriteAllText(Path.Combine(folder, SummaryName), Summary());
         File.WriteAllText(Path.Combine(folder, PageName), Page.Of(history, judged, this));
+        if (history.Samples.Count > 0)
+        {
+            File.WriteAllText(Path.Combine(folder, SoakReport.PlotName), SoakReport.Plot(history.Samples));
+        }
     }
 
     private string Summary()
@@ -137,7 +158,7 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
         Block("To repeat the run:", history.Run?.Command ?? "");
         Block("The command's last lines:", Output);
         text.Append(Checks.ToMarkdown());
-        foreach (var violation in judged.Violations.Take(MostWithLogs))
+        foreach (var violation in Violations.Take(MostWithLogs))
         {
             Paragraph($"## Violated: {violation.Promise}, {violation.Subject}");
             Paragraph($"Expected {violation.Expected}; found {violation.Found}.");
@@ -148,7 +169,7 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
             }
         }
 
-        foreach (var violation in judged.Violations.Take(MostWithLogs..MostViolations))
+        foreach (var violation in Violations.Skip(MostWithLogs))
         {
             Paragraph($"- {violation}");
         }

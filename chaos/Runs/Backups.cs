@@ -16,6 +16,9 @@ namespace RaftCluster.Chaos.Runs;
 /// </summary>
 internal sealed class Backups(FaultContext context, Random chance)
 {
+    /// <summary>Stands for the node in the records of a restored archive.</summary>
+    public const string ArchiveName = "archive";
+
     private const int Kept = 2;
     private const int FirstWithNewFences = 6;
 
@@ -88,7 +91,15 @@ internal sealed class Backups(FaultContext context, Random chance)
         };
         try
         {
-            using var client = new HttpClient { BaseAddress = node.Http, Timeout = _timeLimit };
+            var handler = new SocketsHttpHandler
+            {
+                UseProxy = false,
+                SslOptions = { CertificateChainPolicy = HttpConnection.Trust() },
+            };
+            using var client = new HttpClient(handler) { BaseAddress = node.Http, Timeout = _timeLimit };
+            client.DefaultRequestHeaders.Authorization = HttpConnection.Token.Value is { } token
+                ? new("Bearer", token)
+                : null;
             using var answer = await client.GetAsync(
                 new Uri($"/v1/snapshot{query}", UriKind.Relative),
                 HttpCompletionOption.ResponseHeadersRead,
@@ -194,18 +205,51 @@ internal sealed class Backups(FaultContext context, Random chance)
         );
     }
 
-    private Task RestoreAsync(string[] source, Operation save)
+    /// <summary>Restores an archive after the nodes have stopped. It must have every acknowledged write.</summary>
+    /// <param name="archive">Its directory.</param>
+    /// <param name="leaderlessLag">How old the leaderless tables may be, which only full backups contain.</param>
+    public Task RestoreArchiveAsync(string archive, TimeSpan leaderlessLag)
+    {
+        var save = new Operation
+        {
+            Workload = Workload.Backup,
+            Process = context.World.NewProcess(),
+            Node = ArchiveName,
+            Kind = OperationKind.Save,
+            Key = ArchiveName,
+            Begin = context.Journal.Now,
+            End = context.Journal.Now,
+            Outcome = Outcome.Ok,
+        };
+        return RestoreAsync([archive], save, leaderlessLag);
+    }
+
+    private Task RestoreAsync(string[] source, Operation save, TimeSpan leaderlessLag = default)
     {
         var data = Path.Combine(context.Folder, $"restored-{Path.GetFileNameWithoutExtension(save.Key)}");
         var member = MemberAddress.Make(1)[0];
-        return ExamineAsync(["backup", "restore", .. source, .. PlaceOf("r1", data, member)], "r1", data, member, save);
+        return ExamineAsync(
+            ["backup", "restore", .. source, .. PlaceOf("r1", data, member)],
+            "r1",
+            data,
+            member,
+            save,
+            leaderlessLag
+        );
     }
 
     private static string[] PlaceOf(string id, string data, MemberAddress member) =>
         ["--data", data, "--node", id, "--http", member.Url.GetLeftPart(UriPartial.Authority), "--peer", member.Peer];
 
     /// <summary>Runs a command that makes a cluster of one, starts that, and records its rows.</summary>
-    private async Task ExamineAsync(string[] command, string id, string data, MemberAddress member, Operation save)
+    private async Task ExamineAsync(
+        string[] command,
+        string id,
+        string data,
+        MemberAddress member,
+        Operation save,
+        TimeSpan leaderlessLag = default
+    )
     {
         var (code, said) = await OfflineAsync(command);
         if (code != 0)
@@ -280,7 +324,8 @@ internal sealed class Backups(FaultContext context, Random chance)
         // A recovered node has only its own partitions, so CopyRecovery checks that case with the other folders.
         if (command[0] == "backup")
         {
-            await RestoredRows.CheckAsync(context, save, target => GetAsync(connection, target));
+            var saved = save with { Begin = save.Begin - (long)leaderlessLag.TotalMicroseconds };
+            await RestoredRows.CheckAsync(context, saved, target => GetAsync(connection, target));
         }
 
         await _events.CheckAsync(

@@ -5,6 +5,7 @@ using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Leaderless;
 using RaftCluster.Chaos.Network;
 using RaftCluster.Chaos.Replicas;
+using RaftCluster.Chaos.Soak;
 using RaftCluster.Chaos.Subscriptions;
 using RaftCluster.Chaos.Workloads;
 
@@ -49,7 +50,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     private ChaosRun(RunOptions options, Journal journal, NodeNetwork network, NodeGroup group, FaultContext context)
     {
         (_asked, Journal, Network, Group, Context) = (options, journal, network, group, context);
-        Watcher = new Watcher(group.All, journal);
+        Watcher = new Watcher(group.All, journal, TimeSpan.FromSeconds(options.Soak is null ? 0.2 : 1));
         Injector = new Injector(context);
         foreach (var node in group.All)
         {
@@ -111,7 +112,7 @@ internal sealed class ChaosRun : IAsyncDisposable
         NodeNetwork network =
             options.Network == NetworkKind.Namespaces
                 ? await NamespaceNetwork.CreateAsync(count)
-                : new DoorNetwork(MemberAddress.Make(count));
+                : new DoorNetwork(MemberAddress.Make(count, hasTls: options.Soak is not null));
         try
         {
             await Distance.ApplyAsync(network, options.Links);
@@ -153,13 +154,14 @@ internal sealed class ChaosRun : IAsyncDisposable
                     .. options.Application is null ? await NewerOptionsAsync(program, options.Slow) : [],
                     .. options.NodeOptions,
                 ],
+                OptionsOf = options.Soak is { } soak ? soak.OptionsOf : null,
                 LauncherOf = id => [.. _ignoreInterrupt, .. network.LauncherOf(id)],
                 HasSpare = hasSpare,
                 Replicas = options.Replicas,
                 EnvironmentOf = id => environments[id],
             }
         );
-        Onlookers.Write(options.Folder, group.Nodes);
+        Onlookers.Write(options.Folder, [.. group.Nodes, .. group.Replicas]);
         ChaosRun? run = null;
         var context = new FaultContext
         {
@@ -172,7 +174,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                 IsPlaced = options.Placed,
                 Replicas = group.Replicas,
                 UsesIndexes = options.Indexes,
-                Rest = options.Slow ? 15 : 1,
+                Rest = options.Rest,
             },
             Violate = violation => run!.Violate(violation),
             Folder = options.Folder,
@@ -214,11 +216,11 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     /// <summary>Runs it to its end.</summary>
-    /// <param name="plan">The faults and their times.</param>
-    /// <param name="time">How long clients work at least, also when nothing is injected.</param>
+    /// <param name="inject">Injects and heals the faults. Clients work until it returns.</param>
     /// <exception cref="HarnessException">The cluster did not even start.</exception>
-    public async Task RunAsync(IReadOnlyList<PlannedFault> plan, TimeSpan time)
+    public async Task RunAsync(Func<Task> inject)
     {
+        await (_asked.Soak?.HandOverAsync() ?? Task.CompletedTask);
         await StartAsync();
         var world = Context.World;
         using var load = new Load(world, _asked.Load, new Random(_asked.Seed));
@@ -235,14 +237,16 @@ internal sealed class ChaosRun : IAsyncDisposable
                 await subscribers.BeginAsync();
             }
 
-            await load.BeginAsync();
+            await (
+                _asked.Soak is null ? load.BeginAsync() : SoakSetup.AsApplicationAsync(Group.Nodes[0], load.BeginAsync)
+            );
             Phase = "faults";
 
             // A mutant's backups are not checked.
             saving = _asked.Mutant is null ? backups.RunAsync(faultsEnd.Token) : saving;
-            await Task.WhenAll(Injector.RunAsync(plan, time), Context.HoldAsync(time));
+            await AttemptAsync(inject);
             await faultsEnd.CancelAsync();
-            await saving;
+            await AttemptAsync(() => saving);
             if (Context.Stop.IsCancellationRequested)
             {
                 _unjudged.Add(Interrupted);
@@ -259,11 +263,24 @@ internal sealed class ChaosRun : IAsyncDisposable
 
         Phase = "judging";
         await faultsEnd.CancelAsync();
-        await saving;
-        await load.EndAsync();
-        await load.EndFeedsAsync();
-        await subscribers.EndAsync();
+        await AttemptAsync(() => saving, load.EndAsync, load.EndFeedsAsync, subscribers.EndAsync);
         await FinishAsync();
+    }
+
+    /// <summary>Runs steps in turn. A soak test is costly to repeat, so it records a failure and goes on.</summary>
+    public async Task AttemptAsync(params Func<Task>[] steps)
+    {
+        foreach (var step in steps)
+        {
+            try
+            {
+                await step();
+            }
+            catch (Exception failure) when (_asked.Soak is not null)
+            {
+                _unjudged.Add($"{Phase}: {(failure is HarnessException ? failure.Message : failure)}");
+            }
+        }
     }
 
     /// <summary>Records why something could not be checked, which makes the verdict unknown.</summary>
@@ -371,26 +388,35 @@ internal sealed class ChaosRun : IAsyncDisposable
         await RecoverAsync();
         if (_asked.Mutant is null)
         {
-            await backups.TakeAsync();
-            await backups.TakeIncrementAsync();
+            await AttemptAsync(backups.TakeAsync, backups.TakeIncrementAsync);
         }
 
-        await load.EndAsync();
-        _unjudged.AddRange((await ReadReplicas.EndAsync(Context)).Select(level => $"no replica served a {level} read"));
+        await AttemptAsync(
+            load.EndAsync,
+            async () =>
+                _unjudged.AddRange(
+                    (await ReadReplicas.EndAsync(Context)).Select(level => $"no replica served a {level} read")
+                )
+        );
         Phase = "waiting for subscriptions";
-        await subscribers.CatchUpAsync();
-        await subscribers.LeaveBacklogAsync();
-        await new Ending(Context).RunAsync(load, doing => Phase = doing);
+        await AttemptAsync(subscribers.CatchUpAsync, subscribers.LeaveBacklogAsync);
+        await new Ending(Context).RunAsync(load, doing => Phase = doing, step => AttemptAsync(step));
+        if (_asked.Soak is { } soak)
+        {
+            Phase = "restoring the archive";
+            await AttemptAsync(() => backups.RestoreArchiveAsync(soak.Archive, 2 * SoakSetup.BackupInterval));
+        }
+
         Phase = "recovering the leaderless tables";
         await using (var rejoined = new CopyRecovery(Context, new Random(_asked.Seed)))
         {
-            await rejoined.RunAsync();
+            await AttemptAsync(rejoined.RunAsync);
         }
 
         Phase = "restoring backups";
-        await backups.RestoreAllAsync();
+        await AttemptAsync(backups.RestoreAllAsync);
         Phase = "recovering a node's data directory";
-        await backups.RecoverAsync();
+        await AttemptAsync(backups.RecoverAsync);
     }
 
     /// <summary>Waits until all nodes follow one leader, and lets the clients use the healed cluster.</summary>

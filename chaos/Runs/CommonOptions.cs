@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>The options that <c>run</c> and <c>test</c> share.</summary>
+/// <summary>The options that <c>run</c>, <c>soak</c> and <c>test</c> share.</summary>
 internal sealed class CommonOptions(string defaultFaults)
 {
     private readonly Option<int> _nodes = new Option<int>("--nodes")
@@ -57,8 +57,11 @@ internal sealed class CommonOptions(string defaultFaults)
             },
         };
 
-    public void AddTo(Command command) =>
-        Array.ForEach<Option>([_nodes, _seed, _faults, _scenario, _folder, _program], command.Add);
+    public void AddTo(Command command, bool isShapeFixed = false) =>
+        Array.ForEach<Option>(
+            isShapeFixed ? [_seed, _faults, _folder, _program] : [_nodes, _seed, _faults, _scenario, _folder, _program],
+            command.Add
+        );
 
     public RunOptions Read(ParseResult parsed, TimeSpan time) =>
         new()

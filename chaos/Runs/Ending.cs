@@ -17,10 +17,10 @@ internal sealed class Ending(FaultContext context)
 
     /// <summary>Runs the checks. Violations are reported to the context, or follow from the history.</summary>
     /// <exception cref="HarnessException">A node does not respond as expected.</exception>
-    public async Task RunAsync(Load load, Action<string> tell)
+    public async Task RunAsync(Load load, Action<string> tell, Func<Func<Task>, Task> attempt)
     {
         tell("waiting for leases to end");
-        await AuditAsync(load);
+        await attempt(() => AuditAsync(load));
         if (load.HasIndexes)
         {
             tell("verifying indexes");
@@ -28,8 +28,8 @@ internal sealed class Ending(FaultContext context)
         }
 
         tell("comparing replicas");
-        await CopyAudit.RunAllAsync(context);
-        await CompareNodesAsync(load, tell);
+        await attempt(() => CopyAudit.RunAllAsync(context));
+        await attempt(() => CompareNodesAsync(load, tell));
     }
 
     /// <summary>Compares the nodes' states and the feeds of a load, stops the nodes, and compares their logs.</summary>

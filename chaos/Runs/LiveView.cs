@@ -69,7 +69,12 @@ internal static class LiveView
     }
 
     private static string Time(ChaosRun run) =>
-        TimeSpan.FromMicroseconds(run.Journal.Now).ToString(@"mm\:ss", CultureInfo.InvariantCulture);
+        TimeSpan
+            .FromMicroseconds(run.Journal.Now)
+            .ToString(
+                run.Journal.Now < TimeSpan.MicrosecondsPerHour ? @"mm\:ss" : @"h\:mm\:ss",
+                CultureInfo.InvariantCulture
+            );
 
     private static string Leader(ChaosRun run) =>
         run.Watcher.Views.FirstOrDefault(view => view.Value?.Role == "leader") is { Key: { } node, Value: { } led }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.Network;
+using RaftCluster.Chaos.Soak;
 
 namespace RaftCluster.Chaos.Runs;
 
@@ -61,8 +62,20 @@ internal sealed record RunOptions
     /// <summary>The user's command, which replaces the workloads; null for <c>run</c>.</summary>
     public IReadOnlyList<string>? Application { get; init; }
 
+    /// <summary>The setup of a soak test; null for other runs.</summary>
+    public SoakSetup? Soak { get; init; }
+
+    /// <summary>The multiplier for the clients' pauses. In a soak test, it bounds the size of the history.</summary>
+    public int Rest => Soak is null ? (Slow ? 15 : 1) : (Slow ? 40 : 15);
+
     /// <summary>The command line that repeats it.</summary>
-    public string Command =>
+    public string Command => Soak is null ? RunLine : SoakLine;
+
+    private string SoakLine =>
+        $"{Installation.Command} soak --time {Time.TotalSeconds:0}s --seed {Seed} {(Slow ? "--slow " : "")}"
+        + $"{Installation.Quote("--faults", Faults)}{ProgramArgument(Program)}";
+
+    private string RunLine =>
         string.Create(
             CultureInfo.InvariantCulture,
             $"{Installation.Command} {(Application is null ? "run --time" : "test --timeout")} "

@@ -6,6 +6,7 @@ using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Network;
 using RaftCluster.Chaos.Report;
+using RaftCluster.Chaos.Soak;
 using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
@@ -74,7 +75,7 @@ internal static class RunSuite
             .ToDictionary(each => each.Name, each => each.WhyNot!);
         var faults = asked.Where(fault => !skipped.ContainsKey(fault.Name)).ToList();
         Announce(console, options, faults, skipped);
-        var program = NodeProgram.Find(options.Program);
+        var program = NodeProgram.Find(options.Program) with { Launcher = options.Soak?.Launcher ?? [] };
         var record = new RunRecord
         {
             At = DateTimeOffset.UtcNow,
@@ -97,10 +98,12 @@ internal static class RunSuite
             scenario?.Where(planned => faults.Contains(planned.Fault)).ToList()
             ?? Schedule.Of(faults, options.Time, new Random(options.Seed), options.Cycles);
         using var application = options.Application is null ? null : new ApplicationRun(options, stop);
+        Journal journal;
         await using (
             var run = await ChaosRun.CreateAsync(options, record, faults, program, application?.FaultsEnd ?? stop)
         )
         {
+            journal = run.Journal;
             console.WriteLine(
                 $"consoles: {string.Join(' ', run.Group.Nodes.Select(node => $"{node.Http}ui"))}; "
                     + $"for Prometheus: {Path.Combine(options.Folder, Onlookers.TargetsName)}"
@@ -108,11 +111,21 @@ internal static class RunSuite
             await LiveView.ShowAsync(
                 console,
                 run,
-                application?.RunAsync(run, plan) ?? run.RunAsync(plan, options.Time)
+                application?.RunAsync(run, plan)
+                    ?? run.RunAsync(
+                        options.Soak is null
+                            ? () =>
+                                Task.WhenAll(
+                                    run.Injector.RunAsync(plan, options.Time),
+                                    run.Context.HoldAsync(options.Time)
+                                )
+                            : new SoakRun(run, options, faults).RunAsync
+                    )
             );
         }
 
-        return Conclude(console, options.Folder);
+        // Reading a soak test's history back would double the memory.
+        return Conclude(console, options.Folder, options.Soak is null ? null : journal.Records);
     }
 
     /// <summary>Why a fault can't be injected into a run; null when it can.</summary>
@@ -139,9 +152,9 @@ internal static class RunSuite
         }
     }
 
-    private static Judgement Conclude(IAnsiConsole console, string folder)
+    private static Judgement Conclude(IAnsiConsole console, string folder, IReadOnlyList<HistoryRecord>? records = null)
     {
-        var history = new RunHistory(Journal.Read(Path.Combine(folder, ChaosRun.HistoryName)));
+        var history = new RunHistory(records ?? Journal.Read(Path.Combine(folder, ChaosRun.HistoryName)));
         var judged = Judgement.Of(history);
         var report = new RunReport(history, judged, folder);
         report.Save();
@@ -162,7 +175,7 @@ internal static class RunSuite
             console.Write(table);
         }
 
-        foreach (var violation in judged.Violations.Take(5))
+        foreach (var violation in report.Violations.Take(5))
         {
             console.WriteLine($"  {violation}");
             foreach (var operation in violation.Evidence.Take(12))

@@ -4,10 +4,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Runs;
 
 /// <summary>Polls every node's status, and records each change.</summary>
-internal sealed class Watcher(IReadOnlyList<NodeProcess> nodes, Journal journal)
+internal sealed class Watcher(IReadOnlyList<NodeProcess> nodes, Journal journal, TimeSpan pace)
 {
-    private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(200);
-
     private readonly Dictionary<string, NodeView?> _views = nodes.ToDictionary(node => node.Id, _ => (NodeView?)null);
 
     /// <summary>Each node's last status; null if it did not respond.</summary>
@@ -56,7 +54,7 @@ internal sealed class Watcher(IReadOnlyList<NodeProcess> nodes, Journal journal)
                 );
             }
 
-            await Until.PassedAsync(_pace, stop);
+            await Until.PassedAsync(pace, stop);
         }
     }
 }

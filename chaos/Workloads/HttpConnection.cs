@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 
@@ -81,6 +82,17 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
         }
     }
 
+    /// <summary>A policy that trusts only <see cref="Authority"/>; null if the run has none.</summary>
+    public static X509ChainPolicy? Trust() =>
+        Authority.Value is { } authority
+            ? new()
+            {
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                CustomTrustStore = { authority },
+                RevocationMode = X509RevocationMode.NoCheck,
+            }
+            : null;
+
     /// <inheritdoc/>
     public void Dispose() => Drop();
 
@@ -130,20 +142,21 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
         }
 
         (_stream, _from, _to) = (new NetworkStream(socket, ownsSocket: true), 0, 0);
-        if (Authority.Value is { } authority)
+        if (url.Scheme == Uri.UriSchemeHttps)
         {
             var secured = new SslStream(_stream);
             _stream = secured;
-            var trust = new X509ChainPolicy
+            try
             {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                CustomTrustStore = { authority },
-                RevocationMode = X509RevocationMode.NoCheck,
-            };
-            await secured.AuthenticateAsClientAsync(
-                new() { TargetHost = url.Host, CertificateChainPolicy = trust },
-                cancellation
-            );
+                await secured.AuthenticateAsClientAsync(
+                    new() { TargetHost = url.Host, CertificateChainPolicy = Trust() },
+                    cancellation
+                );
+            }
+            catch (Exception failed) when (failed is IOException or AuthenticationException)
+            {
+                throw new NotSentException(failed);
+            }
         }
     }
 

@@ -1,0 +1,43 @@
+using System.Text.Json.Serialization;
+
+namespace RaftCluster.Chaos.History;
+
+/// <summary>The parts of a soak test, in their order.</summary>
+[JsonConverter(typeof(KebabCase<SoakPeriod>))]
+internal enum SoakPeriod
+{
+    /// <summary>No fault has happened yet, so no alert may fire.</summary>
+    Baseline,
+
+    /// <summary>One fault at a time, each long enough for its alerts.</summary>
+    Lasting,
+
+    /// <summary>Short faults that overlap.</summary>
+    Mixed,
+
+    /// <summary>All faults are healed, but the windows of alerting rules still contain them.</summary>
+    Recovery,
+
+    /// <summary>No alert may fire any more.</summary>
+    Quiet,
+}
+
+/// <summary>What a soak test measured at one moment.</summary>
+internal sealed record SampleRecord : HistoryRecord
+{
+    public required long At { get; init; }
+
+    public required SoakPeriod Period { get; init; }
+
+    /// <summary>The lasting fault whose turn it is; null in other periods.</summary>
+    public string? Fault { get; init; }
+
+    /// <summary>The alerts that fire; null if Prometheus did not respond.</summary>
+    public IReadOnlyList<string>? Alerts { get; init; }
+
+    /// <summary>The values by measure, and then by node or kind of request.</summary>
+    public required Dictionary<string, Dictionary<string, double>> Values { get; init; }
+
+    /// <summary>New violations that only the last record would have, in case the run never writes that.</summary>
+    public IReadOnlyList<string>? Violations { get; init; }
+}

@@ -1,0 +1,171 @@
+using System.Xml.Linq;
+using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Faults;
+using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Soak;
+
+namespace RaftCluster.Tests.Chaos;
+
+/// <summary>The verdicts of <c>chaos soak</c> on made-up samples of 90 minutes.</summary>
+public sealed class SoakCheckTests
+{
+    private const string NoLeader = "RaftClusterNoLeader";
+
+    private readonly List<SampleRecord> _samples = [.. Enumerable.Range(0, 360).Select(Healthy)];
+
+    [Fact]
+    public void Healthy_run_passes() => Assert.Equal("ok", Judge().Verdict);
+
+    [Fact]
+    public void Each_measure_that_keeps_rising_is_reported()
+    {
+        foreach (var measure in Measure.All)
+        {
+            _samples.ForEach(sample => sample.Values[measure.Key]["n1"] += 2 * MinuteOf(sample));
+        }
+
+        Assert.Equal(Measure.All.Select(measure => $"{measure.Title} of n1"), Violated());
+    }
+
+    [Fact]
+    public void Leak_is_found_although_restarts_reset_it()
+    {
+        _samples.ForEach(sample => sample.Values["memory"]["n2"] += MinuteOf(sample) % 55);
+
+        Assert.Equal(["Private memory (MiB) of n2"], Violated());
+    }
+
+    [Fact]
+    public void Cache_that_fills_after_the_last_fault_passes()
+    {
+        _samples.ForEach(sample => sample.Values["memory"]["n1"] += 5 * Math.Clamp(MinuteOf(sample) - 55, 0, 15));
+
+        Assert.Equal("ok", Judge().Verdict);
+    }
+
+    [Fact]
+    public void Short_run_is_inconclusive()
+    {
+        Change(0, 90, sample => sample with { At = sample.At / 3 });
+
+        Assert.Contains("levelling off", Assert.Single(Judge().Unjudged), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Series_that_stops_is_inconclusive()
+    {
+        _samples[^40..].ForEach(sample => sample.Values["files"].Remove("n2"));
+
+        Assert.StartsWith("Open files of n2", Assert.Single(Judge().Unjudged), StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData("RaftClusterNodeDown"), InlineData(NoLeader)]
+    public void Alert_that_does_not_begin_during_its_fault_is_reported(string throughout)
+    {
+        Change(8, 22, sample => sample with { Alerts = [throughout] });
+
+        Assert.Equal([NoLeader], Violated());
+    }
+
+    [Theory]
+    [InlineData(3, NoLeader, "violated"), InlineData(40, NoLeader, "ok"), InlineData(60, NoLeader, "ok")]
+    [InlineData(80, NoLeader, "violated"), InlineData(80, "RaftClusterConflictsOpen", "ok")]
+    public void Alert_is_false_only_in_quiet_periods(int minute, string alert, string verdict)
+    {
+        Change(minute, minute + 0.1, sample => sample with { Alerts = [alert] });
+
+        Assert.Equal(verdict, Judge().Verdict);
+    }
+
+    [Theory, InlineData(8, 22), InlineData(80, 90)]
+    public void Unresponsive_Prometheus_is_inconclusive(int from, int to)
+    {
+        Change(from, to, sample => sample with { Alerts = null });
+
+        Assert.Equal("unknown", Judge().Verdict);
+    }
+
+    [Fact]
+    public void Lasting_fault_that_was_skipped_is_inconclusive()
+    {
+        Change(8, 22, sample => sample with { Alerts = [] });
+        var fault = new FaultRecord
+        {
+            Fault = "kill-majority",
+            Nodes = [],
+            Begin = 0,
+            End = 0,
+            Effect = Effect.Skipped,
+        };
+
+        Assert.Equal("unknown", Judge(fault).Verdict);
+    }
+
+    [Fact]
+    public void Lasting_faults_and_their_alerts_exist()
+    {
+        var rules = PrometheusProcess.Rules("alerts.yml", 1);
+
+        Assert.Empty(AlertCheck.Lasting.Select(each => each.Fault).Except(FaultList.All.Select(fault => fault.Name)));
+        Assert.All(
+            AlertCheck.Lasting.SelectMany(each => each.Alerts),
+            alert => Assert.Matches($@"alert: {alert}\s", rules)
+        );
+    }
+
+    [Theory, InlineData(1, "15m", "5m"), InlineData(0.1, "90s", "30s"), InlineData(0.001, "10s", "1s")]
+    public void Rules_are_shortened_with_the_run(double scale, string window, string wait)
+    {
+        var rules = PrometheusProcess.Rules("alerts.yml", scale);
+
+        Assert.Contains($"leader_changes_total[{window}]", rules, StringComparison.Ordinal);
+        Assert.Matches($@"p99_5m > 0.1'\s+for: {wait}", rules);
+    }
+
+    [Fact]
+    public void Plot_has_each_series_and_leaves_gaps_open()
+    {
+        _samples[100].Values["memory"].Remove("n1");
+
+        var lines = XElement
+            .Parse(SoakReport.Plot(_samples))
+            .Elements()
+            .Where(shape => shape.Attribute("fill")?.Value == "none");
+
+        Assert.Equal(
+            [2, .. Enumerable.Repeat(1, 10)],
+            lines.Select(line => line.Attribute("d")!.Value.Count(step => step == 'M'))
+        );
+    }
+
+    private static SampleRecord Healthy(int quarterMinute) =>
+        new()
+        {
+            At = quarterMinute * 15_000_000L,
+            Period = (SoakPeriod)((int[])[8, 22, 55, 72]).Count(start => quarterMinute / 4 >= start),
+            Fault = quarterMinute / 4 is >= 8 and < 22 ? "kill-majority" : null,
+            Alerts = quarterMinute / 4 == 9 ? [NoLeader] : [],
+            Values = Measure.All.ToDictionary(
+                measure => measure.Key,
+                _ => new Dictionary<string, double> { ["n1"] = 100 + (quarterMinute % 5), ["n2"] = 200 }
+            ),
+        };
+
+    private static double MinuteOf(SampleRecord sample) => sample.At / 6e7;
+
+    private void Change(double from, double to, Func<SampleRecord, SampleRecord> change)
+    {
+        foreach (var (at, sample) in _samples.Index().ToList())
+        {
+            _samples[at] = MinuteOf(sample) >= from && MinuteOf(sample) < to ? change(sample) : sample;
+        }
+    }
+
+    private IEnumerable<string> Violated() => Judge().Violations.Select(violation => violation.Subject);
+
+    private Judgement Judge(params FaultRecord[] faults)
+    {
+        var judged = Judgement.Of(new RunHistory([.. _samples, .. faults, new EndRecord { At = 0 }]));
+        return judged with { Unjudged = [.. judged.Unjudged.Except(["the history has no operations"])] };
+    }
+}
