@@ -171,7 +171,8 @@ internal sealed partial class NodeHost
             api.Accounts,
             new ConflictsCollector(api),
             new FailuresCollector(api.Failures),
-            new ClockCollector(api.Time),
+            // The cluster's clock would hide that this machine's is wrong.
+            new ClockCollector(TimeProvider.System),
             new MemberCollector(options, api.Consensus, api.SessionHistory),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds)
         );

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Space;
@@ -8,6 +9,17 @@ namespace RaftCluster.Tests.Node.Operations.Metrics;
 public sealed class MetricsPageTests
 {
     private const string Trace = "0af7651916cd43dd8448eb211c80319c";
+
+    [Fact]
+    public async Task Clock_is_the_machines_and_not_the_clusters()
+    {
+        var cluster = new FakeTimeProvider(DateTimeOffset.UtcNow.AddYears(1));
+        await using var node = await TestNode.LeaderAsync(time: cluster);
+
+        var seconds = (await Scrape.OfAsync(node))["raftcluster_clock_timestamp_seconds"];
+
+        Assert.Equal(DateTimeOffset.UtcNow.ToUnixTimeSeconds(), seconds!.Value, TimeSpan.FromDays(1).TotalSeconds);
+    }
 
     [Fact]
     public async Task Page_is_answered_without_a_leader_and_tells_so()
