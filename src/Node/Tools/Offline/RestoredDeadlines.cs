@@ -43,20 +43,22 @@ internal static class RestoredDeadlines
     {
         // Each interrupted recovery has added an epoch, and may have carried only some deadlines into it.
         var endedAt = rows.Applied.Time / 1000;
-        foreach (var checkpoint in Checkpoints(rows, [.. Enumerable.Range(1, newEpoch - 1)], endedAt, endedAt, now))
+        foreach (
+            var checkpoint in Checkpoints(rows, [.. Enumerable.Range(1, newEpoch - 1)], endedAt, aliveAt: null, now)
+        )
         {
             await RevisionRaise.AppendAsync(rows, log, [checkpoint]);
         }
     }
 
     /// <param name="oldEpochs">The epochs whose deadlines count. The new one follows the last.</param>
-    /// <param name="savedAt">Up to this time, the rows show every renewal.</param>
-    /// <param name="aliveAt">When their leases were last known to exist.</param>
+    /// <param name="savedAt">The time at which the saved lease clock is taken to stand.</param>
+    /// <param name="aliveAt">When a backup last showed their leases; null for a recovery.</param>
     private static IEnumerable<byte[]> Checkpoints(
         RowStore rows,
         int[] oldEpochs,
         long savedAt,
-        long aliveAt,
+        long? aliveAt,
         DateTimeOffset now
     )
     {
@@ -66,7 +68,7 @@ internal static class RestoredDeadlines
         // A repeated recovery must not count the same time twice. The sequence number only has to rise, so it also
         // records up to which time an earlier run has counted.
         var countedUntil = Math.Max(savedAt, saved.Sequence);
-        var until = Math.Max(now.ToUnixTimeMilliseconds(), Math.Max(aliveAt, countedUntil));
+        var until = Math.Max(now.ToUnixTimeMilliseconds(), Math.Max(aliveAt ?? 0, countedUntil));
         var clock = new LeaseClock(oldEpochs[^1] + 1, Math.Max(1, rows.Applied.Term), until, OnLeaseClock(until));
 
         // Shared rows have deadlines of their own, which other sites may have extended.
@@ -87,11 +89,16 @@ internal static class RestoredDeadlines
 
         long DeadlineOf(long id, LeaseRecord lease)
         {
-            var known =
-                oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch))
-                ?? (OnLeaseClock(Math.Max(savedAt, lease.Created / 1000)) + lease.TtlMs);
-            var wasRenewed = aliveAt > savedAt && known + MaxExpiryDelay < OnLeaseClock(aliveAt);
-            return wasRenewed ? OnLeaseClock(aliveAt) + lease.TtlMs : known;
+            var deadline = oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch));
+            if (aliveAt is not { } seenAt)
+            {
+                // Frequent renewals write no entry, so they may have continued long after the log's last one.
+                return deadline ?? (OnLeaseClock(until) + lease.TtlMs);
+            }
+
+            var known = deadline ?? (OnLeaseClock(Math.Max(savedAt, lease.Created / 1000)) + lease.TtlMs);
+            var wasRenewed = seenAt > savedAt && known + MaxExpiryDelay < OnLeaseClock(seenAt);
+            return wasRenewed ? OnLeaseClock(seenAt) + lease.TtlMs : known;
         }
 
         long OnLeaseClock(long time) => saved.Ms + time - countedUntil;

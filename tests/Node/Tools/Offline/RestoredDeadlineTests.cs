@@ -81,6 +81,8 @@ public sealed class RestoredDeadlineTests
         var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(EntryCodec.Format);
         ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(2, 1, members));
 
+        // Lease 2 has no saved deadline, so it may have been renewed until the first recovery.
+        long? renewed = null;
         for (var epoch = 2; epoch <= 3; epoch++)
         {
             var outage = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
@@ -89,7 +91,8 @@ public sealed class RestoredDeadlineTests
             await using var recovered = await NodeStorage.OpenAsync(data, LostCluster.Members);
             using var rows = recovered.Rows.Read();
             Assert.Equal(130 * Minute, LeaseCheckpoint.DeadlineOf(rows, 1, epoch));
-            Assert.InRange(LeaseCheckpoint.DeadlineOf(rows, 2, epoch) ?? 0, 159 * Minute, 161 * Minute);
+            renewed ??= LeaseClock.Of(rows).Ms + (60 * Minute);
+            Assert.Equal(renewed, LeaseCheckpoint.DeadlineOf(rows, 2, epoch));
             Assert.InRange(LeaseClock.Of(rows).Ms, outage, outage * 3 / 2);
         }
     }
