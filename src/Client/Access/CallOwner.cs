@@ -6,12 +6,12 @@ using System.Text.Json;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The user who began a call. None of its requests is sent as another user, who has other rights, and whose idempotency
+/// The user who began a call. None of its writes is sent as another user, who has other rights, and whose idempotency
 /// keys would not prevent a second application.
 /// </summary>
 internal abstract class CallOwner
 {
-    internal static readonly HttpRequestOptionsKey<CallOwner> Key = new(nameof(CallOwner));
+    internal static readonly HttpRequestOptionsKey<(CallOwner Owner, bool IsWrite)> Key = new(nameof(CallOwner));
 
     private const string SignedOut = """
         {"status":401,"code":"unauthenticated","outcome":"not-applied","retryable":false,
@@ -19,7 +19,7 @@ internal abstract class CallOwner
         """;
 
     /// <summary>Whether the call's next request may be sent with a token.</summary>
-    internal abstract bool Allows(string? token);
+    internal abstract bool Allows(string? token, bool isWrite);
 
     /// <summary>It has the form of a node's response, so an earlier attempt's unknown outcome stays unknown.</summary>
     internal static HttpResponseMessage Rejection() =>
@@ -52,21 +52,30 @@ internal abstract class CallOwner
     }
 }
 
-/// <summary>The user of the first token that <see cref="RaftClusterOptions.TokenProvider"/> gives a call.</summary>
-internal sealed class ProvidedUser(Transport transport) : CallOwner
+/// <summary>The user of one call, known from its first token, and from its sign-in period if it has one.</summary>
+internal sealed class CallUser(Transport transport, SignInPeriod? period) : CallOwner
 {
     private readonly int _signOuts = transport.SignOuts;
     private string? _first;
 
-    internal override bool Allows(string? token)
+    internal SignInPeriod? Period => period;
+
+    internal override bool Allows(string? token, bool isWrite)
     {
-        if (Interlocked.CompareExchange(ref _first, token, null) is not { } first || first == token)
+        var first = Interlocked.CompareExchange(ref _first, token, null);
+        if (period?.Allows(token, isWrite) is { } isAllowed && (isAllowed || isWrite))
+        {
+            return isAllowed;
+        }
+
+        if (first is null || first == token)
         {
             return true;
         }
 
-        // A service rotates its token by taking one with another name. So without a JWT, only a sign-out tells.
+        // A service rotates its token by taking one with another name. So without a JWT, a read continues, and only a
+        // sign-out stops a write.
         var user = UserOf(first);
-        return user == UserOf(token ?? "") || (user.Issuer is null && _signOuts == transport.SignOuts);
+        return user == UserOf(token ?? "") || (user.Issuer is null && (!isWrite || _signOuts == transport.SignOuts));
     }
 }

@@ -11,7 +11,7 @@ internal sealed class SignInPeriod : CallOwner
 
     internal void End(string? lastToken) => _lastToken = lastToken ?? "";
 
-    internal override bool Allows(string? token) =>
+    internal override bool Allows(string? token, bool isWrite) =>
         _lastToken is not { } last || (token is not null && UserOf(token) == UserOf(last));
 
     /// <summary>A batch has one token, so it must not mix the writes of two periods.</summary>

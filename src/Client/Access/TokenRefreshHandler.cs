@@ -62,7 +62,7 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
     }
 
     private static bool IsOfOtherUser(HttpRequestMessage request, string? token) =>
-        request.Options.TryGetValue(CallOwner.Key, out var owner) && !owner.Allows(token);
+        request.Options.TryGetValue(CallOwner.Key, out var call) && !call.Owner.Allows(token, call.IsWrite);
 
     private Task<HttpResponseMessage> SendWithAsync(
         HttpRequestMessage request,

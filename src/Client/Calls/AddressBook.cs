@@ -71,6 +71,9 @@ internal sealed class AddressBook(RaftClusterOptions options)
         /// <summary>When it last showed its cluster, or was asked to.</summary>
         internal long CheckedAt;
 
+        /// <summary>Set while it is being asked for its cluster.</summary>
+        internal Task? Recheck;
+
         internal Uri Address => address;
 
         internal ClusterIdentity? Cluster => ClusterIdentity.Of(Session);

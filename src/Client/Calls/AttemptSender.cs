@@ -74,8 +74,12 @@ internal sealed class AttemptSender(
         {
             // The client was idle, so this call waits. An endpoint that is down changes nothing.
             var wait = limit / 4 < _recheckTimeout ? limit / 4 : _recheckTimeout;
-            _ = await IdentifyAsync(source.Address, wait, cancellation);
-            Volatile.Write(ref source.CheckedAt, options.Time.GetTimestamp());
+            using var timeout = new CancellationTokenSource(wait, options.Time);
+            await RecheckAsync(source, _recheckTimeout)
+                .WaitAsync(timeout.Token)
+                .WaitAsync(cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
             limit -= wait;
         }
         else if (age >= _recheckInterval)
@@ -91,12 +95,25 @@ internal sealed class AttemptSender(
     private void StartRecheck(AddressBook.Endpoint source)
     {
         Volatile.Write(ref source.CheckedAt, options.Time.GetTimestamp());
-        _ = Task.Run(async () =>
+        _ = Task.Run(() => RecheckAsync(source, _maxWait));
+    }
+
+    /// <summary>Asks an endpoint for its cluster, or joins the request that is in flight.</summary>
+    private async Task RecheckAsync(AddressBook.Endpoint source, TimeSpan limit)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        if (Interlocked.CompareExchange(ref source.Recheck, done.Task, null) is { } running)
         {
-            // It throws if the client is disposed meanwhile.
-            Task check = IdentifyAsync(source.Address, _maxWait, CancellationToken.None);
-            await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        });
+            await running;
+            return;
+        }
+
+        // It throws if the client is disposed meanwhile.
+        Task check = IdentifyAsync(source.Address, limit, CancellationToken.None);
+        await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Volatile.Write(ref source.CheckedAt, options.Time.GetTimestamp());
+        Volatile.Write(ref source.Recheck, null);
+        done.SetResult();
     }
 
     /// <summary>Sends a request without credentials, whose response shows the cluster at an address.</summary>
@@ -284,7 +301,7 @@ internal sealed class AttemptSender(
         request.Content = body;
         if (call.Owner is { } owner)
         {
-            request.Options.Set(CallOwner.Key, owner);
+            request.Options.Set(CallOwner.Key, (owner, call.IsWrite));
         }
 
         foreach (var (name, value) in call.Headers)

@@ -98,7 +98,7 @@ internal sealed class WriteBatcher(
         try
         {
             var token = _provider is null ? null : HeaderText.OrNone(await _provider(either.Token), "The token");
-            if (_provider is not null && call.Owner?.Allows(token) == false)
+            if (_provider is not null && call.Owner?.Allows(token, isWrite: true) == false)
             {
                 using var rejection = CallOwner.Rejection();
                 return await ResponseReader.ReadAsync(rejection, _time, timer: null, max: null, cancellation);

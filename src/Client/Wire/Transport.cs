@@ -75,9 +75,7 @@ internal sealed class Transport : IDisposable
     internal int SignOuts => Volatile.Read(ref _signOuts);
 
     internal CallOwner? NewOwner() =>
-        _tokens?.Renewal is { } renewal ? renewal.SignIn
-        : _hasProvider ? new ProvidedUser(this)
-        : null;
+        _hasProvider || _tokens?.Renewal is not null ? new CallUser(this, _tokens?.Renewal?.SignIn) : null;
 
     internal void ForgetToken()
     {

@@ -486,6 +486,25 @@ public sealed class UndoCommandTests
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0001"))["Raft-Lease"]);
     }
 
+    [Fact]
+    public async Task Rows_are_replaced_in_a_table_with_max_bytes()
+    {
+        const string Shown = """{"maxBytes":4000,"columns":[{"name":"s","type":"string","nullable":true}""";
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.StateVersion = 9;
+        await node.WriteAsync("PUT", "/v1/tables/t", Shown + """,{"name":"h","type":"string","nullable":true}]}""");
+        var text = new string('x', 2500);
+        await node.RowAsync("a", $$"""{"s":"{{text}}"}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", $$"""{"h":"{{text}}"}""");
+        await node.WriteAsync("PUT", "/v1/tables/t", Shown + "]}");
+
+        var prompt = await UndoAsync(node, before, ExitCodes.Ok, "--overwrite --yes");
+
+        Assert.Contains("replacing 1 row", prompt.Out, StringComparison.Ordinal);
+        Assert.Equal("a", await node.KeysAsync("where=s:gt:x"));
+    }
+
     [Fact, Long]
     public async Task Row_of_the_maximum_size_keeps_its_hidden_values()
     {

@@ -85,6 +85,27 @@ public sealed class OwnClusterTests : IDisposable
     }
 
     [Fact]
+    public async Task Concurrent_calls_share_one_check_of_their_endpoint()
+    {
+        using var client = Open();
+        await PutAsync(client, 2);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        var check = new TaskCompletionSource<HttpResponseMessage>();
+        using var stop = new CancellationTokenSource();
+        _ = _script.Then(_ => check.Task);
+        _script.Requests.Clear();
+
+        var first = client.PutAsync("a", new byte[1], null, stop.Token);
+        var second = PutAsync(client, 1);
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
+        check.SetResult(Respond(_script.Requests[0], "n1"));
+        await second;
+
+        Assert.Equal("/livez", Assert.Single(_script.Requests, asked => asked.Host == "n1").Target);
+    }
+
+    [Fact]
     public async Task Endpoint_that_leads_is_not_left()
     {
         using var client = Open(nameOfEndpoint: "n2");

@@ -90,13 +90,70 @@ public sealed class UserChangeTests : IDisposable
         Assert.Equal(("unauthenticated", 1), (failure.Code, _script.Requests.Count));
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task Sign_out_stops_a_list_only_if_it_began_with_a_jwt(bool renews, bool hasJwt)
+    {
+        using var client = Open(renews);
+        _token = hasJwt ? Jwt("ada") : "old.secret";
+        _ = _script.Then(_ =>
+        {
+            _token = hasJwt ? Jwt("bob") : "new.secret";
+            client.ForgetToken();
+            return RespondAsync();
+        });
+        _ = _script.Json(200, """{"revision":7,"items":[]}""");
+
+        var failure = await Record.ExceptionAsync(async () =>
+            await client.ListAsync(new RangeQuery(), null, Cancellation).ToListAsync(Cancellation)
+        );
+
+        Assert.Equal(hasJwt ? "unauthenticated" : null, ((RaftClusterException?)failure)?.Code);
+        Assert.Equal(hasJwt ? 1 : 2, _script.Requests.Count);
+    }
+
+    [Fact]
+    public async Task Read_that_waits_for_the_first_sign_in_continues()
+    {
+        var signIn = new TaskCompletionSource<string>();
+        using var client = Open(renews: true, signIn: signIn.Task);
+        _ = _script.Problem(404, "absent", "not-applied", false);
+
+        var read = client.GetAsync("a", null, Cancellation);
+        client.ForgetToken();
+        signIn.SetResult(_token);
+
+        Assert.Null((await read).Row);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Write_is_retried_with_a_services_rotated_token(bool batches)
+    {
+        using var client = Open(batches: batches);
+        _token = "old.secret";
+        _ = _script.Then(_ =>
+        {
+            _token = "new.secret";
+            throw new HttpRequestException(HttpRequestError.ConnectionError);
+        });
+        _ = _script.Json(200, batches ? """{"items":[{"status":200,"revision":7,"version":1}]}""" : Body);
+
+        Assert.IsType<PutResult.Written>(await client.PutAsync("a", new byte[1], null, Cancellation));
+
+        Assert.Equal("Bearer new.secret", _script.Requests[^1].Header("Authorization"));
+    }
+
     private static string Jwt(string user) =>
         $"h.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes($$"""{"iss":"i","sub":"{{user}}"}"""))}.s";
 
     private static Task<HttpResponseMessage> RespondAsync() =>
         Task.FromResult(Script.Response(200, Body, "application/json", []));
 
-    private RaftClusterClient Open(bool renews = false, bool batches = false) =>
+    private RaftClusterClient Open(bool renews = false, bool batches = false, Task<string>? signIn = null) =>
         new(
             new RaftClusterOptions
             {
@@ -106,7 +163,7 @@ public sealed class UserChangeTests : IDisposable
                 FollowLeader = false,
                 GatherWrites = batches,
                 TokenProvider = renews ? null : _ => new(_token),
-                RenewToken = renews ? (_, _) => new(_token) : null,
+                RenewToken = renews ? (_, _) => new(signIn ?? Task.FromResult(_token)) : null,
             }
         );
 }

@@ -2,7 +2,7 @@ import { deepEqual, getAssumedMasterState, type RxReplicationWriteToMasterRow } 
 import { findStrays } from './binding.js'
 import { type Device, docOf, idOf, rowOf } from './device.js'
 import { Store } from './store.js'
-import type { Doc, Note, Refusal, Row } from './types.js'
+import type { Doc, Note, Refusal, Row, Write } from './types.js'
 import { Uploads } from './uploads.js'
 import { Writer } from './writer.js'
 
@@ -97,7 +97,7 @@ export class Pusher {
         const note = notes.get(id)
         return note?.refusal ? [{ id, note }] : []
       })
-      const refusals = await this.#writer.write(drafts.map(({ id, note }) =>
+      const refusals = await this.#write(drafts.map(({ id, note }) =>
         ({ id, base: note.base ?? null, value: rowOf(device, note.doc), isInDoubt: isAutomatic && note.isInDoubt })))
       const results = drafts.map(({ id, note }) => ({ id, note, refusal: withoutRow(refusals.get(id)) }))
         .filter(({ note, refusal }) => !isAutomatic || refusal?.code !== note.refusal?.code)
@@ -146,16 +146,21 @@ export class Pusher {
     for (const { id, value, ...note } of changes) notes.set(id, { ...note, isSent: true })
     await notes.save()
     if (device.replication().isStopped()) return []
+    return [...await this.#write(changes)].flatMap(([id, refusal]) => {
+      const note = notes.get(id)
+      return note ? [{ id, note, refusal }] : []
+    })
+  }
+
+  async #write(changes: Write[]) {
+    const device = this.#device
     const strays = await findStrays(device.collection, changes.map(({ id }) => id))
     const refusals = await this.#writer.write(changes.filter(({ id }) => !strays.has(id)))
     const detail = 'the document was stored by a tab that replicates another table or prefix'
     for (const { id } of changes.filter(({ id }) => strays.has(id))) {
       refusals.set(id, { code: 'forbidden', ...device.remote.locate(id), columns: [], detail })
     }
-    return [...refusals].flatMap(([id, refusal]) => {
-      const note = notes.get(id)
-      return note ? [{ id, note, refusal }] : []
-    })
+    return refusals
   }
 }
 

@@ -113,6 +113,7 @@ for (const copyDocuments of [false, true]) {
   await first.insert({ id: 'diary' })
   await open.start()
   await until(async () => (await open.refused()).length > 0 && rows.get('public/list'))
+  await open.retry('diary')
   assert.equal(await rows.get('public/diary'), undefined)
   await open.cancel()
 }

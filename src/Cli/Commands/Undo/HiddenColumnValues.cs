@@ -18,7 +18,10 @@ internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, boo
         }
 
         var mayExist = await WasRedefinedAsync(live, stop);
-        return new(live, report, mayExist, mayExist && await HasSetStepsAsync(live.Cluster, stop));
+
+        // Hidden values count towards a quota, so the restored values may not fit beside them.
+        var canSet = mayExist && live.Definition.MaxBytes is null && await HasSetStepsAsync(live.Cluster, stop);
+        return new(live, report, mayExist, canSet);
     }
 
     /// <summary>Turns the replacement of a row into a patch of all its columns, or else reports it.</summary>

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Features.SignIn;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Node.Features.Documents;
@@ -183,21 +182,6 @@ public sealed class UserLimitTests : SignInFixture
         await editor.EditAsync(Updates.Insert(1, 0));
 
         Assert.Equal(1013, await editor.ClosedAsync());
-    }
-
-    [Fact]
-    public async Task Editor_in_a_full_scope_shortens_its_document()
-    {
-        await DefineAsync(Quota);
-        using var admin = await TestEditor.OpenAsync(Leader, "notes/ada/plan", token: Admin);
-        await admin.SaveAsync(Updates.Binary(1, 200));
-        using var editor = await TestEditor.OpenAsync(Follower, "notes/ada/plan", token: Jwt());
-        await ExpectAsync(507, "PUT /v1/tables/notes/rows/ada/1 {}", Jwt());
-
-        editor.Content = Updates.Collected(1, 1);
-        await editor.SaveAsync(Updates.Of([], new ClockRange(1, 0, 1)));
-
-        await ExpectAsync(201, "PUT /v1/tables/notes/rows/ada/1 {}", Jwt());
     }
 
     [Theory]

@@ -83,7 +83,7 @@ internal static class DocumentRequests
 
         // A caller that may not write becomes a read-only editor. The callback repeats the check later, and returns why
         // the connection must be closed, or null.
-        var mayWrite = CheckAccess(Right.Write) is null;
+        var mayWrite = CheckAccess(Right.Write) is null && CheckQuota(request, name, bytes: 0) is null;
         editor = new Editor(
             mayWrite,
             () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null,
@@ -108,7 +108,9 @@ internal static class DocumentRequests
         }
     }
 
-    /// <summary>Checks an edit against the caller's limit on stored bytes.</summary>
+    /// <summary>
+    /// Checks an edit against the caller's limit on stored bytes. An editor whose scope is full can only read.
+    /// </summary>
     public static Problem? CheckQuota(RequestContext request, DocumentName name, long bytes) =>
         StoredBytes.AppliesTo(request)
             ? request.Node.StoredBytes.Check(request, [new(name.Table, name.Prefix(), bytes, Replaces: false)])

@@ -54,13 +54,14 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                     // Wait until the caller's rate limits allow the message.
                     await EditorPacing.AdmitAsync(call, message is EditorMessage.SyncRequest, isClosed);
                     call.Account?.Charge(Limit.WriteBytes, reader.Length);
-                    if (message is EditorMessage.Edit edit)
+                    if (message is EditorMessage.Edit)
                     {
                         // The room checks tokens only periodically, and a revoked token must not write.
                         editor.CheckToken();
                         if (editor.MayWrite && DocumentRequests.CheckQuota(call, name, reader.Length) is { } full)
                         {
-                            message = edit with { OverQuota = new(CloseReason.Later, full.Detail) };
+                            editor.Close(new(CloseReason.Later, full.Detail));
+                            break;
                         }
                     }
 

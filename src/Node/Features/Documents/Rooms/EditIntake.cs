@@ -39,7 +39,6 @@ internal sealed class EditIntake(
         var message = new PendingMessage(editor, edit.Update, IsFold: isCompleteState)
         {
             IsCopy = FillsEmptyDocumentFromCopy(editor, edit),
-            OverQuota = edit.OverQuota,
         };
         if (isCompleteState)
         {

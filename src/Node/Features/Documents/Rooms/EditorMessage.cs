@@ -90,11 +90,7 @@ internal abstract record EditorMessage
     public sealed record SyncRequest(ClockSet Known) : EditorMessage;
 
     /// <summary>An update. As sync step 2, it is the response to the room's sync step 1.</summary>
-    public sealed record Edit(DocumentUpdate Update, bool IsResponse) : EditorMessage
-    {
-        /// <summary>Set if its user's <c>maxBytes</c> has no room for it, so the document must not grow.</summary>
-        public CloseReason? OverQuota { get; init; }
-    }
+    public sealed record Edit(DocumentUpdate Update, bool IsResponse) : EditorMessage;
 
     public sealed record LongResponse : EditorMessage;
 

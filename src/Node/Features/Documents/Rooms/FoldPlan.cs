@@ -23,7 +23,7 @@ internal static class FoldPlan
     /// step. Only rows that exist now are removed; otherwise two sites could each remove the other's parts.
     /// </summary>
     /// <returns>No steps if the state brings no benefit, or would take the document beyond its limits.</returns>
-    public static List<RoomWrite> Of(StoredRows rows, Editor author, DocumentUpdate state, bool mayGrow)
+    public static List<RoomWrite> Of(StoredRows rows, Editor author, DocumentUpdate state)
     {
         // An outline lists what an update inserts and removes. rows.Union is the outline of all rows together.
         var covered = rows.CoveredBy(state.Outline);
@@ -31,7 +31,7 @@ internal static class FoldPlan
         // into the document (OverflowReason). Otherwise it is worth storing only if it replaces several rows.
         var isNeeded = author.OverflowReason is not null || !rows.Union.Covers(state.Outline);
         var bringsBenefit = isNeeded || covered.Count >= 2;
-        if (!bringsBenefit || ExceedsLimits(rows, state, covered, mayGrow))
+        if (!bringsBenefit || ExceedsLimits(rows, state, covered))
         {
             return [];
         }
@@ -95,12 +95,12 @@ internal static class FoldPlan
     /// Whether the document would be too large after the fold. One that is already beyond the limit of bytes may be
     /// folded if it does not grow.
     /// </summary>
-    private static bool ExceedsLimits(StoredRows rows, DocumentUpdate state, List<StoredRow> covered, bool mayGrow)
+    private static bool ExceedsLimits(StoredRows rows, DocumentUpdate state, List<StoredRow> covered)
     {
         var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
         var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
         // DocumentLimits.Rows is in bytes. Ranges counts the runs of consecutive changes, which cost memory.
-        return size > Math.Max(rows.Size, mayGrow ? DocumentLimits.Rows : 0) || ranges > DocumentLimits.Ranges;
+        return size > Math.Max(rows.Size, DocumentLimits.Rows) || ranges > DocumentLimits.Ranges;
     }
 
     /// <summary>Lets the last step remove rows. Those that do not fit into it get steps of their own.</summary>

@@ -21,9 +21,6 @@ internal sealed record PendingMessage(
     /// </summary>
     public bool IsCopy { get; init; }
 
-    /// <inheritdoc cref="EditorMessage.Edit.OverQuota"/>
-    public CloseReason? OverQuota { get; init; }
-
     /// <summary>Whether it represents an update that is too long for a row, and was discarded.</summary>
     public bool IsTooLong => Update is null && SaveCheck is null;
 

@@ -141,7 +141,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
             }
             else if (next.Update is { } update && AcceptsUpdatesOf(next.From))
             {
-                AddUpdate(write, next.From, update, next.OverQuota);
+                AddUpdate(write, next.From, update);
             }
         }
 
@@ -150,17 +150,11 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private bool AcceptsUpdatesOf(Editor editor) => editor.OverflowReason is null && !_rejectedEditors.Contains(editor);
 
-    private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update, CloseReason? overQuota)
+    private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
     {
         // Union is the outline of all rows: the ranges of Yjs clocks that they insert (Items) and remove.
         if (rows.Union.Covers(update.Outline))
         {
-            return;
-        }
-
-        if (overQuota is not null)
-        {
-            Overflow(author, overQuota);
             return;
         }
 
@@ -187,13 +181,11 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private RoomWrite BeginFold(PendingMessage fold)
     {
-        var steps = _rejectedEditors.Contains(fold.From)
-            ? []
-            : FoldPlan.Of(rows, fold.From, fold.Update!, mayGrow: fold.OverQuota is null);
+        var steps = _rejectedEditors.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
         // If the complete state can't be stored either, there is no way to store the update that did not fit.
         if (steps.Count == 0 && fold.From.OverflowReason is { } overflow)
         {
-            Reject(fold.From, fold.OverQuota ?? overflow);
+            Reject(fold.From, overflow);
         }
 
         steps.ForEach(_foldSteps.Enqueue);
