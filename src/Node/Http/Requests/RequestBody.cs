@@ -57,7 +57,8 @@ internal static class RequestBody
             isJson,
             call.Aborted
         );
-        var hasWaited = !receiving.IsCompleted;
+        // A body that follows "100 Continue" is late too, even if it has arrived before this thread goes on.
+        var hasWaited = !receiving.IsCompleted || call.Request.Headers.Expect.Count > 0;
         var (status, body, waitedForMemory) = await receiving;
         // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
         call.ChargeBody(status == ReceiveStatus.TooLong ? max : body.Length);
