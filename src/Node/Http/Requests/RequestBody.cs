@@ -49,7 +49,7 @@ internal static class RequestBody
             return (TooLarge(call, max), default);
         }
 
-        var receiving = call.Api.Bodies.ReceiveAsync(
+        var (status, body, waitedForMemory) = await call.Api.Bodies.ReceiveAsync(
             call.Http,
             call.BudgetOwner,
             max,
@@ -57,16 +57,12 @@ internal static class RequestBody
             isJson,
             call.Aborted
         );
-        // A body that follows "100 Continue" is late too, even if it has arrived before this thread goes on.
-        var hasWaited = !receiving.IsCompleted || call.Request.Headers.Expect.Count > 0;
-        var (status, body, waitedForMemory) = await receiving;
         // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
         call.ChargeBody(status == ReceiveStatus.TooLong ? max : body.Length);
-        if (hasWaited)
-        {
-            // A client can make its body take hours, so check that its token and its rights are still valid.
-            call.RejectionAfterBody ??= call.Route?.Readmit(call);
-        }
+
+        // A client can make its body take hours, so check that its token and its rights are still valid. A body that
+        // was ready at once may also be younger than the first check, if the request waited for something else.
+        call.RejectionAfterBody ??= call.Route?.Readmit(call);
 
         if (waitedForMemory > TimeSpan.Zero && call.HasOptions && !call.MayStartAfter(waitedForMemory))
         {
