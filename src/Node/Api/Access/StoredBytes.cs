@@ -16,6 +16,9 @@ internal sealed class RemoteWrite(object id, bool isRetry)
     /// <summary>Whether the rows may include an earlier attempt, so that this one needs no further space.</summary>
     public bool IsRetry => isRetry;
 
+    /// <summary>The part of its growth that must fit; null for all of it. The rest is only counted.</summary>
+    public IEnumerable<RowGrowth>? MustFit { get; init; }
+
     /// <summary>Whether the rows include the write, or it is no longer expected; null while it is being sent.</summary>
     public Func<IRowReader, bool>? IsOver { get; set; }
 }
@@ -75,8 +78,11 @@ internal sealed class StoredBytes
                 continue;
             }
 
+            var needed = remote
+                ?.MustFit?.Where(growth => QuotaOf(request, growth.Table, growth.Key) == quota)
+                .Sum(growth => growth.Over(rows));
             var usage = UsageOf(quota.Scope);
-            if (usage.TryAdd(request.Node, quota, bytes, remote, ofScope) is { } rejection)
+            if (usage.TryAdd(request.Node, quota, bytes, needed ?? bytes, remote, ofScope) is { } rejection)
             {
                 reservation.Dispose();
                 return new Reservation { Rejection = rejection };
@@ -105,6 +111,10 @@ internal sealed class StoredBytes
         RowGrowth.Of(
             inputs.SelectMany(static input => input.Then.Concat(input.Else)).Select(one => Bind(request, one))
         );
+
+    /// <summary>The growth of transactions without the values that they write.</summary>
+    public static IEnumerable<RowGrowth> KeyGrowthOf(IEnumerable<TransactionInput> inputs) =>
+        RowGrowth.Of(inputs.SelectMany(static input => input.Then.Concat(input.Else)).Select(static one => one.Parsed));
 
     /// <summary>An operation has its value only once it is bound. The home rejects an invalid one.</summary>
     private static Operation Bind(RequestContext request, OperationInput operation)
@@ -185,6 +195,7 @@ internal sealed class StoredBytes
             NodeServices node,
             ScopeQuota quota,
             long bytes,
+            long needed,
             RemoteWrite? remote,
             IEnumerable<RowGrowth> growths
         )
@@ -206,7 +217,10 @@ internal sealed class StoredBytes
                     (_countedAt, _countedInTerm) = (node.Time.GetTimestamp(), term);
                 }
 
-                if (Estimate - ofEarlierAttempt + (remote is { IsRetry: true } ? 0 : bytes) > quota.MaxBytes)
+                if (
+                    needed > 0
+                    && Estimate - ofEarlierAttempt + (remote is { IsRetry: true } ? 0 : needed) > quota.MaxBytes
+                )
                 {
                     return new Problem(
                         ProblemCode.QuotaExceeded,

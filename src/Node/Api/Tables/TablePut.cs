@@ -321,7 +321,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
         if (request.Node.Options.ProtectColumns)
         {
-            before = ProtectedDrops.RecordNulls(before, requested);
             var returning = Ensures ? ProtectedDrops.CheckEnsure(before, requested) : null;
             if ((returning ?? ProtectedDrops.CheckFormats(before, requested, emptyColumn)) is { } unsafeReturn)
             {

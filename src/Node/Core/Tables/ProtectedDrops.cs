@@ -1,13 +1,12 @@
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Json;
-using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// The rules of <c>--protect-columns</c> for dropped columns and indexes: none comes back by accident, or with other
-/// values than it had.
+/// The rules of <c>--protect-columns</c> for dropped columns and indexes: none comes back by accident, or with a
+/// format that hides its values.
 /// </summary>
 internal static class ProtectedDrops
 {
@@ -51,22 +50,6 @@ internal static class ProtectedDrops
                     + "set: add it with its former type, or choose another name"
             )
             : null;
-
-    /// <summary>
-    /// Returns the old definition with a record of the columns that the new one drops, and in which rows show null
-    /// despite a default. A merged row that an add has created stores no nulls, and would later show that default.
-    /// </summary>
-    public static TableDefinition RecordNulls(TableDefinition before, TableDefinition after) =>
-        before is { IsFree: false, Leaderless: null, Conflicts: ConflictRule.Merge }
-            ? before with
-            {
-                ChangedDefaults = before.ChangedDefaults.AddRange(
-                    before.Columns.Where(column =>
-                        column is { Nullable: true, ValueInOlderRows: null } && after.Find(column.Name) is null
-                    )
-                ),
-            }
-            : before;
 
     // No name contains a colon.
     private static string TextOf(string name, bool isUnique, IEnumerable<string> columns) =>

@@ -25,7 +25,6 @@ internal sealed class SitesFeature : IFeature
         {
             Transfers = node.Budgets.SiteTransfers,
             OutcomeLimits = ((long)node.Options.IdempotencyKeep.TotalMilliseconds, node.Options.IdempotencyKeys),
-            ProtectsColumns = node.Options.ProtectColumns,
             IsKeptAlive = node.Leases.IsKeptAlive,
             IsDiskLow = () => DiskSpaceChecks.IsLow(node),
         };

@@ -25,13 +25,29 @@ public sealed class HomeLimitTests : SignInFixture
         var put = $"{{'op':'put','table':'t','key':'ada/2','value':{_sixty}}}";
         await ExpectAsync(507, $"PUT {Rows}/2 {_sixty}", Jwt());
         await ExpectAsync(507, $"POST /v1/txn {{'then':[{put}]}}", Jwt());
-        await ExpectAsync(507, $"POST /v1/batch {{'items':[{put}]}}", Jwt());
 
         replicates.SetResult();
         Assert.Equal(201, (await first).Status);
         await Leader.WriteAsync("DELETE", $"{Rows}/1", null, AsAdmin);
         await ExpectAsync(200, $"POST /v1/batch {{'items':[{put}]}}", Jwt());
         Assert.Equal(_sixty, (await ExpectAsync(200, $"GET {Rows}/2", Jwt())).Text);
+    }
+
+    [Fact, Long]
+    public async Task Batch_is_admitted_by_its_keys_and_counted_with_its_values()
+    {
+        await using var home = await StartHomeAsync();
+        var replicates = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Leader.Consensus.BeforeProposal = () => replicates.Task;
+        var batch = ExpectAsync(200, $"POST /v1/batch {{'items':[{Put(1)},{Put(2)}]}}", Jwt());
+        await home.WhenRowsAsync("the home has the rows", () => home.RowsOf().Count == 2);
+
+        await ExpectAsync(507, $"POST /v1/batch {{'items':[{Put(3)}]}}", Jwt());
+
+        replicates.SetResult();
+        await batch;
+
+        static string Put(int key) => $"{{'op':'put','table':'t','key':'ada/{key}','value':{_sixty}}}";
     }
 
     [Fact, Long]

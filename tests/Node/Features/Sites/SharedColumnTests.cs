@@ -54,18 +54,18 @@ public sealed class SharedColumnTests
     }
 
     [Fact]
-    public async Task Protected_column_is_restored_with_its_nulls_and_not_as_a_time()
+    public async Task Protected_column_is_restored_with_its_default_and_not_as_a_time()
     {
         await using var eu = await StartAsync("eu", static options => options with { ProtectColumns = true });
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Defaulted}"));
-        await eu.WriteAsync("POST", "/v1/txn", """{"then":[{"op":"add","table":"t","key":"k","column":"n"}]}""");
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await eu.SetAsync("k", """{"n":1}""");
 
         var asTime = await eu.SendAsync("PUT", Table, Shared($"{Sum},{Time}"));
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Defaulted}"));
 
         Assert.Equal((409, "table-conflict"), (asTime.Status, asTime.Code));
-        Assert.Equal("""{"n":1,"c":null}""", (await eu.GetAsync($"{Table}/rows/k")).Text);
+        Assert.Equal("""{"n":1,"c":"x"}""", (await eu.GetAsync($"{Table}/rows/k")).Text);
     }
 
     private static string Shared(string columns) =>

@@ -178,6 +178,34 @@ public sealed class SiteFailoverTests
     }
 
     [Theory, Long]
+    [InlineData("site failover eu --yes")]
+    [InlineData("site failover eu --force --yes")]
+    public async Task Definition_of_the_active_site_wins_over_a_lost_acting_owner(string firstFailover)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Columns, eu, us);
+        await RunAsync(us, firstFailover);
+        await us.SetAsync("a", "{}");
+        await eu.SeesAsync("a", """{"n":null}""");
+        await SeparateAsync(eu, us);
+        await us.WriteAsync("PUT", $"{Table}/columns/unsent", Nullable);
+        await us.WriteAsync("PUT", $"{Table}/columns/unsent2", Nullable);
+        await RunAsync(eu, "site failover us --force --yes");
+        await eu.WriteAsync("PUT", $"{Table}/columns/c", Nullable);
+        await eu.SetAsync("a", """{"c":"x"}""");
+
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("a", """{"n":null,"c":"x"}""");
+        Assert.Contains("PUT of the whole", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        await RunAsync(us, "site name us");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await us.SeesAsync("a", """{"n":null}""");
+        Assert.Empty(await us.WarningsAsync());
+    }
+
+    [Theory, Long]
     [InlineData(2, false)]
     [InlineData(2, true)]
     [InlineData(3, false)]

@@ -27,7 +27,11 @@ public sealed class StrictTakeoverTests
 
         var rejection = await RunAsync(isLost ? us : eu, command, ExitCodes.Rejected);
 
-        Assert.Contains("the lock pay does not guard", rejection, StringComparison.Ordinal);
+        Assert.Contains(
+            "the lock pay does not guard the prefix 'pay' of the table t,",
+            rejection,
+            StringComparison.Ordinal
+        );
         await us.WriteAsync("PUT", Guarded);
         if (!isLost)
         {

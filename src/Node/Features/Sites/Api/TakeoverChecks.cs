@@ -58,8 +58,8 @@ internal sealed class TakeoverChecks(IRowReader rows, Table table, TableDefiniti
             select new ValidationError(
                 "home",
                 $"can't move from {site} to {next}, where the lock {one.Lock} does not guard the prefix "
-                    + $"'{one.Guard.Prefix}', and --strict-takeover is set. Acquire the lock with that guard at "
-                    + $"{next}, or drop the guard at {site}, and try again in a few seconds"
+                    + $"'{one.Guard.Prefix}' of the table {table.Name}, and --strict-takeover is set. Acquire the "
+                    + $"lock with that guard at {next}, or drop the guard at {site}, and try again in a few seconds"
             )
         ).FirstOrDefault();
     }

@@ -57,9 +57,6 @@ internal sealed partial record LocalSite(
     /// <summary>This cluster's limits on stored outcomes, which apply to other sites' receipts too.</summary>
     public (long KeepForMs, int KeepAtMost) OutcomeLimits { get; init; } = (long.MaxValue, int.MaxValue);
 
-    /// <summary>Whether <c>--protect-columns</c> is set.</summary>
-    public bool ProtectsColumns { get; init; }
-
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SitePageBuilder.Now(Consensus.Clock);
 
@@ -113,11 +110,6 @@ internal sealed partial record LocalSite(
         {
             IsEnsured = known is { Definition.IsEnsured: true },
             DroppedIndexes = known?.Definition.DroppedIndexes ?? [],
-            // This site may be the owner by the time that a dropped column is restored.
-            ChangedDefaults =
-                ProtectsColumns && !definition.IsFree && known?.Definition is { IsFree: false } before
-                    ? ChangedDefaults.After(ProtectedDrops.RecordNulls(before, definition), definition)
-                    : definition.ChangedDefaults,
             FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
                 ? FormerColumn.After(known?.Definition, definition, named: null)
                 : [],

@@ -184,8 +184,8 @@ internal sealed partial class SiteWarnings(
             LostDefinition,
             site,
             $"a table definition from the site {site} replaced changes that a forced failover had left behind, at "
-                + $"{time}. The leader logged the replaced definition: make its changes again. To "
-                + $"dismiss this, run 'raftctl site name {self}'"
+                + $"{time}. The leader logged the replaced definition: make its changes again, with a PUT of the "
+                + $"whole definition. To dismiss this, run 'raftctl site name {self}'"
         );
 
     private static SiteWarning OfGap(string self, string site, string time) =>

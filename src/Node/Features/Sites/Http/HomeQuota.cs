@@ -21,12 +21,14 @@ internal sealed class HomeQuota(RequestContext request, IEnumerable<RowGrowth> g
 
     /// <summary>Runs the write on the leader, and responds.</summary>
     /// <param name="parts">How many idempotency keys it needs to be applied at most once.</param>
+    /// <param name="mustFit">See <see cref="RemoteWrite.MustFit"/>.</param>
     public ValueTask WriteAsync(
         HomeWrite write,
         HomeChannel channel,
         HomeIdempotencyKeys? keys,
         byte[] body,
-        int parts = 1
+        int parts = 1,
+        IEnumerable<RowGrowth>? mustFit = null
     )
     {
         var node = request.Node;
@@ -43,8 +45,8 @@ internal sealed class HomeQuota(RequestContext request, IEnumerable<RowGrowth> g
 
             var remote =
                 keys?.OutcomeKeys.Count == parts
-                    ? new RemoteWrite(keys.Marker, keys.MayBeApplied(node))
-                    : new RemoteWrite(new object(), isRetry: false);
+                    ? new RemoteWrite(keys.Marker, keys.MayBeApplied(node)) { MustFit = mustFit }
+                    : new RemoteWrite(new object(), isRetry: false) { MustFit = mustFit };
             try
             {
                 if (node.StoredBytes.Check(request, growths, remote) is { } overQuota)

@@ -153,8 +153,12 @@ internal sealed class SharedHandlers : ISharedHandlers
                     : null,
         };
         var write = new HomeWrite(call, route, channel, isSingleRow: false);
-        var quota = HomeQuota.Of(call, route, StoredBytes.GrowthOf(call, items.Select(static item => item.Input)));
-        return quota is null ? write.WriteAsync(keys) : quota.WriteAsync(write, channel, keys, body, items.Length);
+        var inputs = items.Select(static item => item.Input);
+
+        // A batch is sent or rejected whole. Only its keys must fit, so that one large value fails no other item.
+        return HomeQuota.Of(call, route, StoredBytes.GrowthOf(call, inputs)) is { } quota
+            ? quota.WriteAsync(write, channel, keys, body, items.Length, StoredBytes.KeyGrowthOf(inputs))
+            : write.WriteAsync(keys);
     }
 
     /// <summary>Checks a request for one row, and lets <see cref="HomeWrite"/> serve it.</summary>

@@ -57,8 +57,8 @@ internal static class SiteSeries
         "raftcluster_site_warning",
         "1 while a site puts shared rows at risk: old-version, history-ahead, set-back, gap, copy, "
             + "lost-definition or standby-lease; leader only.",
-        // No site, including this one, has all four kinds: only this site can have set-back, and only others a gap.
-        maxLabelSets: 3 * (Sites + 1),
+        // Other sites have every kind but set-back. This site can have set-back, old-version and history-ahead.
+        maxLabelSets: (6 * Sites) + 3,
         "site",
         "kind"
     );
