@@ -60,7 +60,7 @@ public sealed class ChaosTests
             await prometheus.FiresAsync("RaftClusterNodeDown");
             await stage.Page.GotoAsync($"{prometheus.Url}classic/alerts");
             await PictureAsync(stage, "fault-alert");
-            foreach (var (panel, expected) in new[] { ("Who answers", 2), ("Voters in contact", 2) })
+            foreach (var (panel, expected) in new[] { ("Node availability", 2), ("Voters in contact", 2) })
             {
                 Assert.Equal(expected, await ValueAsync(prometheus, panel));
             }
@@ -70,7 +70,7 @@ public sealed class ChaosTests
                 alert => alert.Labels.Contains("RaftClusterNodeDown", StringComparison.Ordinal)
             );
             await stage.Page.GotoAsync(
-                $"{prometheus.Url}classic/graph?{Graphs("Who answers", "Writes done", "Voters in contact")}"
+                $"{prometheus.Url}classic/graph?{Graphs("Node availability", "Successful writes", "Voters in contact")}"
             );
             await Assertions.Expect(stage.Page.Locator(".rickshaw_graph svg")).ToHaveCountAsync(3);
             await PictureAsync(stage, "fault-dashboard");
@@ -83,7 +83,7 @@ public sealed class ChaosTests
                 "the alert is over",
                 async () => !(await prometheus.FiringAsync()).Contains("RaftClusterNodeDown")
             );
-            Assert.Equal(3, await ValueAsync(prometheus, "Who answers"));
+            Assert.Equal(3, await ValueAsync(prometheus, "Node availability"));
         }
         finally
         {

@@ -17,16 +17,16 @@ internal static class FloodCommand
         var cases = new Option<string[]>("--case") { Description = "Runs only this case; may be repeated." };
         cases.AcceptOnlyFromAmong([.. FloodCases.All.Select(static one => one.Name)]);
         var isShort = new Option<bool>("--short") { Description = "Runs the cases only together." };
-        const string OfNodes = "The nodes' option of that name, for a machine with too few processors.";
+        const string OfNodes = "Sets the node option of the same name, for a machine with few CPUs.";
         var timeout = new Option<string?>("--election-timeout") { Description = OfNodes };
         var wait = new Option<string?>("--wait") { Description = OfNodes };
         var folder = new Option<string?>("--folder")
         {
-            Description = "Gets a new folder for the run, which stays unless all was well.",
+            Description = "Where to create the run's directory, which is deleted if the run passes.",
         };
         var program = new Option<string?>("--program")
         {
-            Description = "The node's program, when it is not this working copy's.",
+            Description = "The path of the node executable. Default: this checkout's build.",
         };
         var command = new Command("flood", "Floods three nodes of 512 MiB with all that a client can multiply.")
         {

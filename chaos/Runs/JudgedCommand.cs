@@ -57,39 +57,39 @@ internal sealed class JudgedCommand(
             "--time",
             "How long faults are injected: 90s, 10m, 1h.",
             "1m",
-            static text => RunCommand.Time(text) is null ? "is no time from 10s to 24h" : null
+            static text => RunCommand.Time(text) is null ? "is not a duration from 10s to 24h" : null
         );
         var faults = Checked(
             "--faults",
-            "The faults inside a cluster: names with commas between, all, or none.",
+            "The faults inside a cluster: comma-separated names, all, or none.",
             DefaultFaults,
             static text =>
                 FaultList.Parse(text, out var unknown) is not null && unknown is null
                     ? null
-                    : "has a name that is no fault; 'list' shows them all"
+                    : "names an unknown fault; 'list' shows them all"
         );
         var mutants = Checked(
             "--mutants",
-            "Runs nodes that are wrong on purpose (dotnet build src/Node -c Chaos), each until it is caught: "
-                + "names with commas between, all, or none.",
+            "Runs nodes with deliberate bugs (dotnet build src/Node -c Chaos), each until it is caught: "
+                + "comma-separated names, all, or none.",
             "none",
             text =>
                 MutantsOf(text).All(knownMutants.Contains)
                     ? null
-                    : $"has a name that is no mutant; they are {string.Join(", ", knownMutants)}"
+                    : $"names an unknown mutant; the valid names are {string.Join(", ", knownMutants)}"
         );
         var seed = new Option<int>("--seed")
         {
-            Description = "Decides the faults and what the clients do.",
+            Description = "The random seed for the faults and the workload.",
             DefaultValueFactory = _ => 1,
         };
         var folder = new Option<string?>("--folder")
         {
-            Description = "Gets a new folder for each run, which stays unless all was well.",
+            Description = "Where to create each run's directory, which is deleted if the run passes.",
         };
         var program = new Option<string?>("--program")
         {
-            Description = "The node's program, when it is not this working copy's.",
+            Description = "The path of the node executable. Default: this checkout's build.",
         };
         var links = Distance.Option();
         var command = new Command(name, description) { nodes, time, faults, links, mutants, seed, folder, program };

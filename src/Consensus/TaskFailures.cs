@@ -149,7 +149,7 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     private static string Describe(OnFailure outcome) =>
         outcome switch
         {
-            OnFailure.EndNode => "the node ends",
+            OnFailure.EndNode => "the node exits",
             OnFailure.Restart => "it restarts after a pause",
             _ => "the node continues",
         };

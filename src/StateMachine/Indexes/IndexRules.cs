@@ -10,13 +10,16 @@ namespace RaftCluster.StateMachine.Indexes;
 /// </summary>
 public static class IndexRules
 {
+    /// <summary>Why a leaderless table is rejected. Stored results contain this text, so it must not change.</summary>
+    public const string LeaderlessReason = "a table without a leader can't have indexes";
+
     /// <summary>Checks that a table of this kind can have an index.</summary>
     public static string? CheckTable(ReadOnlyMemory<byte> definition, bool isUnique)
     {
         using var json = JsonDocument.Parse(definition);
         if (json.RootElement.TryGetProperty("leaderless", out _))
         {
-            return "a table without a leader can't have indexes";
+            return LeaderlessReason;
         }
 
         if (!json.RootElement.TryGetProperty("columns", out _))

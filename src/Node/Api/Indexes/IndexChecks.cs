@@ -44,7 +44,8 @@ internal static class IndexChecks
         var error = IndexRules.FindColumns(definition, define.Columns, out columns);
         if (IndexRules.CheckTable(definition, define.IsUnique) is { } reason)
         {
-            return new Problem(ProblemCode.TableConflict, reason, "table");
+            var detail = reason == IndexRules.LeaderlessReason ? "a leaderless table can't have indexes" : reason;
+            return new Problem(ProblemCode.TableConflict, detail, "table");
         }
 
         return error is null ? null : Problem.Malformed("columns", $"columns: {error}");
