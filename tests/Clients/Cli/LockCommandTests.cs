@@ -11,6 +11,8 @@ public sealed class LockCommandTests : IAsyncLifetime
     private const string Granted =
         """{"name":"jobs","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
 
+    private static readonly string _succeeds = OperatingSystem.IsWindows() ? "hostname" : "true";
+
     private FakeNode _node = null!;
 
     public async ValueTask InitializeAsync()
@@ -27,28 +29,15 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_command_runs_under_the_lock_knows_it_and_its_exit_code_is_the_end()
     {
-        Needs.UnixFile("/bin/sh");
         var said = Path.GetTempFileName();
-        var prompt = Frozen();
+        string[] command = OperatingSystem.IsWindows()
+            ? ["cmd", "/c", "echo", "%RAFT_LOCK%", "%RAFT_FENCE%", "%RAFT_ENDPOINTS%", ">", said, "&", "exit", "23"]
+            : ["sh", "-c", $"echo \"$RAFT_LOCK $RAFT_FENCE $RAFT_ENDPOINTS\" > {said}; exit 23"];
 
-        Assert.Equal(
-            23,
-            await prompt.RunAsync(
-                "lock",
-                "jobs",
-                "--owner",
-                "me",
-                "--",
-                "sh",
-                "-c",
-                $"echo \"$RAFT_LOCK $RAFT_FENCE $RAFT_ENDPOINTS\" > {said}; exit 23"
-            )
-        );
+        Assert.Equal(23, await Frozen().RunAsync(["lock", "jobs", "--owner", "me", "--", .. command]));
 
-        Assert.Equal(
-            $"jobs jobs;42 {_node.Url}\n",
-            await File.ReadAllTextAsync(said, TestContext.Current.CancellationToken)
-        );
+        var line = await File.ReadAllTextAsync(said, TestContext.Current.CancellationToken);
+        Assert.Equal($"jobs jobs;42 {_node.Url}", line.TrimEnd());
         File.Delete(said);
         Assert.Equal(
             [$"PUT {Acquire}", "PUT /v1/leases/42", "DELETE /v1/locks/jobs?fence=42"],
@@ -59,12 +48,12 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task Lock_without_a_name_takes_the_commands_first_word_and_says_so()
     {
-        Needs.UnixFile("/bin/sh");
         var prompt = Frozen();
 
-        Assert.Equal(0, await prompt.RunAsync("lock", "--owner", "me", "--", "jobs", "true"));
+        Assert.Equal(0, await prompt.RunAsync("lock", "--owner", "me", "--", "jobs", _succeeds));
         Assert.StartsWith(
-            "raftctl: no name was given before '--', so 'jobs' is used as the name and 'true' as the command.",
+            "raftctl: no name was given before '--', so 'jobs' is used as the name "
+                + $"and '{_succeeds}' as the command.",
             prompt.Error,
             StringComparison.Ordinal
         );
@@ -73,10 +62,9 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task With_JSON_its_run_is_told_on_standard_error()
     {
-        Needs.UnixFile("/bin/sh");
         var prompt = Frozen();
 
-        Assert.Equal(0, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--json", "--", "true"));
+        Assert.Equal(0, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--json", "--", _succeeds));
         Assert.StartsWith(
             """{"event":"running","lock":"jobs","fence":"jobs;42","owner":"me","lease":42,"pid":""",
             prompt.Error,
@@ -122,6 +110,24 @@ public sealed class LockCommandTests : IAsyncLifetime
         );
         Assert.Contains("'/no/such/command' can't be started", prompt.Error, StringComparison.Ordinal);
         Assert.Equal("DELETE /v1/locks/jobs?fence=42", _node.Requests.Last().Line);
+    }
+
+    [Fact]
+    public async Task Lost_lock_kills_the_command_on_Windows()
+    {
+        Assert.SkipUnless(OperatingSystem.IsWindows(), "Unix sends a signal first.");
+        LoseAtFirstSign();
+        using var folder = new TemporaryFolder();
+        var time = new VirtualTime(jumps: false);
+        var prompt = new Prompt { Endpoints = _node.Url, Time = time };
+        string[] command = ["cmd", "/c", "echo", ">", folder.Sub("begun"), "&", "ping", "-n", "9999", "127.0.0.1"];
+
+        var running = prompt.RunAsync(["lock", "jobs", "--owner", "me", "--", .. command]);
+        await AppearsAsync(folder.Sub("begun"));
+        time.Advance(await time.NextPauseAsync(TestContext.Current.CancellationToken));
+
+        // raftctl returns only after the command has exited.
+        Assert.Equal(ExitCodes.LockLost, await running);
     }
 
     [Fact]
@@ -314,7 +320,6 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_mistyped_address_is_told_and_a_stated_timeout_ends_the_wait()
     {
-        Needs.UnixFile("/bin/sh");
         var prompt = new Prompt();
 
         Assert.Equal(
@@ -332,7 +337,6 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task The_locks_that_are_held_are_listed_and_no_owner_commands_the_terminal()
     {
-        Needs.UnixFile("/bin/sh");
         _ = _node.On(
             "GET",
             "/v1/locks?prefix=",
@@ -411,18 +415,16 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task An_end_without_the_lock_is_told_even_when_the_command_did_not_notice()
     {
-        Needs.UnixFile("/bin/sh");
         _ = _node.Problem("DELETE", "/v1/locks/jobs?fence=42", 409, "held", "not-applied");
         var prompt = Frozen();
 
-        Assert.Equal(ExitCodes.LockLost, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--", "true"));
+        Assert.Equal(ExitCodes.LockLost, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--", _succeeds));
         Assert.Contains("was lost before the command ended, with exit code 0", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Guards_and_times_are_passed_on()
     {
-        Needs.UnixFile("/bin/sh");
         _ = _node.On(
             "PUT",
             "/v1/locks/jobs?ttl=3000ms&owner=me&wait=60000ms&guard=jobs%2F&guard=x&guard-table=users",
@@ -449,7 +451,7 @@ public sealed class LockCommandTests : IAsyncLifetime
                     "--guard-table",
                     "users",
                     "--",
-                    "true"
+                    _succeeds
                 )
         );
     }

@@ -106,8 +106,8 @@ public sealed class CompactionDebtTests : IDisposable
 
     private void AssertHasYielded()
     {
-        // Where flushes are slow, full memtables cause each pause before level 0 has any file.
-        Assert.InRange(Math.Max(_mostFiles, Files), 0, CompactionDebt.FilesToDelay - 1);
+        // Wine's flushes are so slow that full memtables cause each pause before level 0 has any file.
+        Assert.InRange(Math.Max(_mostFiles, Files), Needs.IsWine ? 0 : 1, CompactionDebt.FilesToDelay - 1);
         Assert.NotEqual(0, _pauses);
     }
 

@@ -57,7 +57,7 @@ public sealed partial class BackgroundTaskLintTests
             select source.Path
         );
 
-    [GeneratedRegex(@"(?<!RetryWhileInUse\(\(\) =>\s+)\b(File|Directory)\.(Delete|Move)\(")]
+    [GeneratedRegex(@"(?<!RetryWhileInUse\(\(\) =>\s+)\b(File|Directory)\.(Delete|Move)\b")]
     private static partial Regex Unretried();
 
     private static IEnumerable<SourceFile> SourcesIn(params string[] folders) =>

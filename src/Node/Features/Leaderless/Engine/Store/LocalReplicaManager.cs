@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -160,7 +161,7 @@ internal sealed partial class LocalReplicaManager(
                 Directory.GetFiles(options.Data, $"{BackupPrefix}*"),
                 path => Guid.TryParseExact(Path.GetFileName(path)[BackupPrefix.Length..], "n", out _)
             ),
-            File.Delete
+            DirectoryEntries.Delete
         );
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
