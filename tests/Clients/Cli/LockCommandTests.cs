@@ -117,17 +117,18 @@ public sealed class LockCommandTests : IAsyncLifetime
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), "Unix sends a signal first.");
         LoseAtFirstSign();
-        using var folder = new TemporaryFolder();
+        var begun = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
         var time = new VirtualTime(jumps: false);
         var prompt = new Prompt { Endpoints = _node.Url, Time = time };
-        string[] command = ["cmd", "/c", "echo", ">", folder.Sub("begun"), "&", "ping", "-n", "9999", "127.0.0.1"];
+        string[] command = ["cmd", "/c", "echo", ">", begun, "&", "ping", "-n", "9999", "127.0.0.1"];
 
         var running = prompt.RunAsync(["lock", "jobs", "--owner", "me", "--", .. command]);
-        await AppearsAsync(folder.Sub("begun"));
+        await AppearsAsync(begun);
         time.Advance(await time.NextPauseAsync(TestContext.Current.CancellationToken));
 
         // raftctl returns only after the command has exited.
         Assert.Equal(ExitCodes.LockLost, await running);
+        File.Delete(begun);
     }
 
     [Fact]
