@@ -20,7 +20,7 @@ public sealed class Pictures
                 ColorScheme = ColorScheme.Light,
             }
         );
-        await Tour.FillAsync(stage);
+        await Tour.FillAsync(stage, withSites: false);
         await using (new Traffic(stage.Nodes))
         {
             await stage.ShowAsync(stage.Follower);
@@ -37,7 +37,7 @@ public sealed class Pictures
     public async Task Of_every_view()
     {
         await using var stage = await Stage.OpenAsync();
-        await Tour.FillAsync(stage);
+        await Tour.FillAsync(stage, withSites: false);
         foreach (var view in Tour.Views)
         {
             await Tour.ShowAsync(stage, view);

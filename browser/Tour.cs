@@ -46,7 +46,7 @@ internal static class Tour
         await Assertions.Expect(stage.Page.Locator(view.Ready).First).ToBeVisibleAsync();
     }
 
-    public static async Task FillAsync(Stage stage)
+    public static async Task FillAsync(Stage stage, bool withSites = true)
     {
         (string Path, string Body)[] puts =
         [
@@ -79,12 +79,15 @@ internal static class Tour
             ("tokens/prometheus", """{"role":"monitor"}"""),
             ("issuers/shop", IssuerTests.Definition),
             ("subscriptions/mails", """{"table":"users"}"""),
+        ];
+        (string Path, string Body)[] sites =
+        [
             ("sites/eu", """{"own":true}"""),
             // The link points back at this cluster, so it waits.
             ("sites/us", $$"""{"urls":["{{stage.Leader.Url}}"]}"""),
             ("tables/orders", """{"sites":["eu","us"]}"""),
         ];
-        foreach (var (path, body) in puts)
+        foreach (var (path, body) in puts.Concat(withSites ? sites : []))
         {
             await stage.SendAsync(HttpMethod.Put, $"/v1/{path}", body);
         }
