@@ -1,4 +1,4 @@
-"""Takes a release's files from the repository's history, and runs its xUnit tests."""
+"""Takes a release's files from the repository's history, builds them, and runs its xUnit tests."""
 
 import os
 import subprocess
@@ -14,6 +14,7 @@ from cluster import COMMITS, ROOT
 # The outcome of each case of each test: PASS, SKIP or the message of a failure.
 Results = dict[str, list[str]]
 PASS, SKIP = "Pass", "Skip"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "raftcluster/releases"
 
 
 def unavailable(reason: str) -> NoReturn:
@@ -29,6 +30,22 @@ def extract(release: str, directory: Path, *paths: str) -> None:
     archive = subprocess.check_output(["git", "archive", commit, *paths], cwd=ROOT)
     directory.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+
+
+def build_project(project: Path, directory: Path) -> None:
+    off = [f"-p:{name}=false" for name in ("RunAnalyzers", "TreatWarningsAsErrors", "NuGetAudit", "CompileAhead")]
+    command = ["dotnet", "build", str(project), "-c", "Release", "-v", "q", "-clp:ErrorsOnly", *off]
+    subprocess.run(command, cwd=directory, check=True, stdout=sys.stderr)
+
+
+def build_node(release: str) -> Path:
+    """Returns the release's node, which is built once in the user's cache."""
+    directory = CACHE / f"{release}-node"
+    if not (directory / "built").exists():
+        extract(release, directory)
+        build_project(directory / "src/Node", directory)
+        (directory / "built").touch()
+    return directory / "src/Node/bin/Release/net10.0/raftcluster-node"
 
 
 def each(option: str, values: Iterable[str]) -> list[str]:

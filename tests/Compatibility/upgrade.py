@@ -1,4 +1,4 @@
-"""Upgrades a cluster of the older program under load and with TLS, takes it back, and upgrades it for good."""
+"""Upgrades a cluster of the older program under load, with TLS and tokens, takes it back, and upgrades it for good."""
 import contextlib
 import http.client
 import itertools
@@ -32,10 +32,48 @@ REQUESTS = [
 ]
 
 
+class Tokens:
+    """Stored tokens. Each program must honour those that the other one has created or revoked."""
+
+    def __init__(self):
+        self.names = (f"token-{number}" for number in itertools.count())
+        self.statuses = {"": 401}
+
+    def create(self, *, revoked=False):
+        """Returns its Authorization header, once all nodes know of the change."""
+        path, rights = f"/v1/tokens/{next(self.names)}", '{"role":"write","on":["kv/writer-"]}'
+        secret = wait(path, lambda: json.loads(ask(HTTP_PORTS[0], "PUT", path, rights, JSON)[2]).get("token"))
+        header = f"Bearer {secret}"
+        self.expect(header, 404)
+        if revoked:
+            send(("DELETE", path, None))
+            self.expect(header, 401)
+        return header
+
+    def expect(self, header, status):
+        wait(f"{status} for a token", lambda: all(self.read(port, header) == status for port in HTTP_PORTS))
+        self.statuses[header] = status
+
+    def read(self, port, header, key="writer-absent"):
+        return send(("GET", f"/v1/kv/{key}", None), port, {"Authorization": header})
+
+    def check(self, when):
+        for (header, expected), port in itertools.product(self.statuses.items(), HTTP_PORTS):
+            if (status := self.read(port, header)) != expected:
+                yield f"a token got {status} instead of {expected} at port {port} {when}"
+            if expected != 401 and (status := self.read(port, header, "forbidden")) != 403:
+                yield f"a token got {status} outside its prefix at port {port} {when}"
+
+    def add(self):
+        self.create()
+        self.create(revoked=True)
+
+
 class Load:
     """Each writer overwrites a row of its own with rising numbers, through all nodes, and repeats a write until it is acknowledged."""
 
-    def __init__(self):
+    def __init__(self, authorization):
+        self.authorization, self.denials = authorization, set()
         self.acknowledged, self.rows, self.connections = [], [], {}
         self.ended = threading.Event()
         self.threads = [threading.Thread(target=self.write, args=[f"writer-{number}"]) for number in range(WRITERS)]
@@ -54,13 +92,16 @@ class Load:
     def write(self, key):
         number = 1
         for port in itertools.takewhile(lambda _: not self.ended.is_set(), itertools.cycle(HTTP_PORTS)):
+            headers = {"Authorization": self.authorization, "Idempotency-Key": f"{key}-{number}"}
             try:
-                status, _, body = ask(port, "PUT", f"/v1/kv/{key}", str(number), {"Idempotency-Key": f"{key}-{number}"})
+                status, _, body = ask(port, "PUT", f"/v1/kv/{key}", str(number), headers)
             except (OSError, http.client.HTTPException):
                 continue
             if status in (200, 201):
                 self.acknowledged.append((key, number, json.loads(body)))
                 number += 1
+            elif status in (401, 403):
+                self.denials.add(f"the writers' token got {status} at port {port}")
 
     def insert(self):
         """Writes new rows without a leader, where the release has such tables."""
@@ -105,9 +146,11 @@ def check(programs, folder, older):
 
         for name in NODES:
             start(name, older)
-        with Load() as load:
+        tokens = Tokens()
+        with Load(tokens.create()) as load:
             load.go_on()
             features = features_of_the_cluster()
+            tokens.add()
             version = state_version()
             for program, name in itertools.product([programs.node, older, programs.node], NODES):
                 stop(name)
@@ -115,12 +158,19 @@ def check(programs, folder, older):
                 wait(f"{name} to be ready", lambda: ask(HTTP_PORTS[NODES.index(name)], "GET", "/readyz")[0] == 200)
                 load.go_on()
                 yield from use(features, f"after the restart of {name}")
+                # By then all nodes run the same program.
+                if name == NODES[-1]:
+                    tokens.add()
+                yield from tokens.check(f"after the restart of {name}")
                 if state_version() != version:
                     yield f"the state version rose from {version} to {state_version()} after the restart of {name}"
             wait("the end of the upgrade", lambda: ask(HTTP_PORTS[0], "POST", "/v1/cluster/upgrade")[0] == 200)
             load.go_on()
             yield from use(features, "after the upgrade")
+            tokens.add()
+            yield from tokens.check("after the upgrade")
 
+        yield from load.denials
         wait("equal states", lambda: len({get(port, "/v1/cluster")["stateHash"] for port in HTTP_PORTS}) == 1)
         for (key, number, answer), port in itertools.product(load.acknowledged, HTTP_PORTS):
             value = load.read(port, f"/v1/kv/{key}?rev={answer['revision']}&consistency=local")
@@ -145,9 +195,9 @@ def state_version():
     return max(get(port, "/v1/cluster")["stateVersion"] for port in HTTP_PORTS)
 
 
-def send(request):
+def send(request, port=HTTP_PORTS[0], headers=JSON):
     """Returns the status, once it is no passing failure. The routes of etcd report an overload with 429."""
-    return wait(request[1], lambda: (status := ask(HTTP_PORTS[0], *request, JSON)[0]) not in (429, 503, 504) and status)
+    return wait(request[1], lambda: (status := ask(port, *request, headers)[0]) not in (429, 503, 504) and status)
 
 
 def features_of_the_cluster():
