@@ -69,6 +69,7 @@ internal static class ViewCheck
                 or "lose-disk"
                 or "lose-disk-paused"
                 or "lose-disk-isolated"
+                or "late-mount"
                 or "old-folder"
                 or "old-disk";
 

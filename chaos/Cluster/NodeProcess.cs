@@ -79,6 +79,27 @@ internal sealed partial class NodeProcess(
             []
         );
 
+    /// <summary>Configures the same member at free ports and on another directory, without starting it.</summary>
+    public NodeProcess Clone(string data)
+    {
+        var own = new MemberAddress(id, http, ValueOf("--peer"));
+        var moved = MemberAddress.Make(1, hasTls: http.Scheme == Uri.UriSchemeHttps)[0] with { Id = id };
+        var changed = new Dictionary<string, string>
+        {
+            [ValueOf("--data")] = data,
+            [ValueOf("--http")] = moved.Url.GetLeftPart(UriPartial.Authority),
+            [own.Peer] = moved.Peer,
+            [ValueOf("--members")] = ValueOf("--members").Replace($"{own}", $"{moved}", StringComparison.Ordinal),
+        };
+        string[] words = [.. arguments.Select(word => changed.GetValueOrDefault(word, word))];
+        return new(program, id, moved.Url, words, new Dictionary<string, string>(), $"{data}.out")
+        {
+            Launcher = Launcher,
+        };
+
+        string ValueOf(string option) => arguments.SkipWhile(word => word != option).ElementAt(1);
+    }
+
     private static IReadOnlyList<string> Without(IReadOnlyList<string> words, string option) =>
         words.ToList().IndexOf(option) is var at and >= 0 ? [.. words.Take(at), .. words.Skip(at + 2)] : words;
 

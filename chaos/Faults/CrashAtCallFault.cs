@@ -77,7 +77,7 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
                 );
             }
 
-            await AwaitAsync(context, node);
+            await AwaitExitAsync(context, node, _bound);
             NodeShim.GoOn(context.Folder, node.Id);
 
             // The node may have reached the call just now.
@@ -125,13 +125,13 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
     /// <summary>
     /// Waits until the node exits or the time is up. Large rows make the log grow, so that the node makes disk calls.
     /// </summary>
-    private static async Task AwaitAsync(FaultContext context, NodeProcess node)
+    public static async Task AwaitExitAsync(FaultContext context, NodeProcess node, TimeSpan bound)
     {
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(context.Stop);
         using var filler = new FillerClient(context.World, new Random(node.Id.GetHashCode(StringComparison.Ordinal)));
         var filling = filler.RunAsync(enough.Token);
         await Until.HasAsync(
-            _bound,
+            bound,
             () => Task.FromResult(node.IsUp && !context.Stop.IsCancellationRequested ? null : node),
             CancellationToken.None
         );

@@ -33,12 +33,9 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
             try
             {
                 Fill(filler);
-                var ended = await Until.HasAsync(
-                    _bound,
-                    () => Task.FromResult(node.IsUp ? null : node),
-                    CancellationToken.None
-                );
-                if (ended is null)
+                await CrashAtCallFault.AwaitExitAsync(context, node, _bound);
+                var hasExited = !node.IsUp;
+                if (!hasExited)
                 {
                     // It may still have space in a preallocated segment.
                     report.Say($"{node.Id} goes on: it needed no room within {_bound.TotalSeconds} s");
@@ -46,7 +43,7 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
                 }
 
                 await node.GoneAsync();
-                if (ended is not null)
+                if (hasExited)
                 {
                     FailStops.Judge(context, node, report, DiskFull);
                 }
@@ -241,7 +238,7 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
     /// The folders that a node has set aside. A name may be reused after an earlier folder was removed, so the time is
     /// included.
     /// </summary>
-    private static HashSet<(string Name, DateTime Written)> SetAside(FaultContext context, NodeProcess node) =>
+    public static HashSet<(string Name, DateTime Written)> SetAside(FaultContext context, NodeProcess node) =>
         [
             .. new DirectoryInfo(context.Group.DataOf(node))
                 .EnumerateDirectories("damaged.*")

@@ -7,7 +7,8 @@ namespace RaftCluster.Chaos.Faults;
 /// <summary>The list of all faults that the harness can inject.</summary>
 internal static class FaultList
 {
-    public static readonly IReadOnlyList<Fault> All =
+    /// <summary>What <c>all</c> selects, except in a soak test. An addition changes each seed's schedule.</summary>
+    public static readonly IReadOnlyList<Fault> Default =
     [
         new KillFault("kill-leader", "SIGKILL of the leader, and a restart", Whom.Leader),
         new KillFault("kill-follower", "SIGKILL of another node, and a restart", Whom.Follower),
@@ -150,6 +151,16 @@ internal static class FaultList
         new PowerInSyncFault("power-in-sync", "as power-all, while each fsync takes 100 ms"),
     ];
 
+    public static readonly IReadOnlyList<Fault> All =
+    [
+        .. Default,
+        new DeletedLogFault("delete-log", "a running node's log segments are deleted; it repairs that, and is killed"),
+        new LateMountFault("late-mount", "a node starts before its data directory is in place: it must exit then"),
+        new CloneFault("clone", "a copy of a running member starts at other addresses: it must exit"),
+        new SlowElectionFault("slow-election", "SIGKILL of the leader while each fsync of the others takes 400 ms"),
+        new RangeDeleteFault("range-delete", "one transaction deletes 20,000 rows and puts one; then a node is killed"),
+    ];
+
     /// <summary>Parses a selection of faults.</summary>
     /// <param name="names">Names with commas between, <c>all</c>, or <c>none</c>.</param>
     /// <param name="unknown">The first name that is not a fault.</param>
@@ -158,7 +169,7 @@ internal static class FaultList
         unknown = null;
         if (names is "all" or "none")
         {
-            return names == "all" ? All : [];
+            return names == "all" ? Default : [];
         }
 
         var chosen = names

@@ -30,6 +30,11 @@ internal sealed class Injector(FaultContext context)
             await context.HoldAsync(
                 TimeSpan.FromMicroseconds(Math.Max(0, began + planned.At.TotalMicroseconds - context.Journal.Now))
             );
+            if (planned.Fault is SoloFault)
+            {
+                await Task.WhenAll(tasks);
+            }
+
             if (planned.Waits)
             {
                 await Task.WhenAny(Task.WhenAll(tasks), context.HoldAsync(_longestWait));
@@ -42,6 +47,10 @@ internal sealed class Injector(FaultContext context)
             }
 
             tasks.Add(Task.Run(() => RunOneAsync(planned)));
+            if (planned.Fault is SoloFault)
+            {
+                await tasks[^1];
+            }
         }
 
         await Task.WhenAll(tasks);

@@ -145,7 +145,9 @@ internal static partial class RunCommand
                     table.AddRow(
                         fault.Name,
                         Markup.Escape(fault.What),
-                        TestCommand.Faults.Contains(fault) ? "test, run" : "run",
+                        TestCommand.Faults.Contains(fault) ? "test, run"
+                            : FaultList.Default.Contains(fault) ? "run"
+                            : "run (by name)",
                         WhyNot(fault, machine) is { } whyNot ? $"[yellow]no[/]: {Markup.Escape(whyNot)}" : "yes"
                     );
                 }
@@ -193,7 +195,8 @@ internal static partial class RunCommand
         try
         {
             string? unknown = null;
-            faults = options.Faults == "all" ? offered : FaultList.Parse(options.Faults, out unknown);
+            IReadOnlyList<Fault> all = options.Soak is null ? [.. offered.Intersect(FaultList.Default)] : offered;
+            faults = options.Faults == "all" ? all : FaultList.Parse(options.Faults, out unknown);
             if (unknown is not null)
             {
                 throw new HarnessException($"'{unknown}' is not a fault; 'list' shows them all");

@@ -12,12 +12,12 @@ internal static class AlertCheck
     /// <summary>The faults that are held for longer than their rules wait.</summary>
     public static readonly IReadOnlyList<(string Fault, double Minutes, string[] Alerts)> Lasting =
     [
-        ("kill-follower", 1.25, ["RaftClusterNodeDown", "RaftClusterQuorumAtRisk"]),
+        ("kill-follower", 1.5, ["RaftClusterNodeDown", "RaftClusterQuorumAtRisk"]),
         ("kill-majority", 0.5, ["RaftClusterNoLeader"]),
-        ("slow-disk", 1.5, ["RaftClusterDiskSlow"]),
-        ("isolate-leader", 1.25, ["RaftClusterNodeWithoutLeader", "RaftClusterLinkDown"]),
+        ("slow-disk", 2, ["RaftClusterDiskSlow"]),
+        ("isolate-leader", 2, ["RaftClusterNodeWithoutLeader", "RaftClusterLinkDown"]),
         ("hung-disk", 0.5, ["RaftClusterDiskStalled"]),
-        ("clock-leader", 5.25, ["RaftClusterClockWrong"]),
+        ("clock-leader", 5.5, ["RaftClusterClockWrong"]),
     ];
 
     /// <summary>An alert counts only if it began during the fault.</summary>

@@ -1,17 +1,24 @@
+using System.Runtime;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Runs;
+using RaftCluster.Chaos.Subscriptions;
 
 namespace RaftCluster.Chaos.Soak;
 
 /// <summary>Leads a run through the periods of a soak test, and samples it meanwhile.</summary>
 internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fault> faults)
 {
+    /// <summary>Longer than any rule that counts events looks back.</summary>
+    public const int RecoveryMinutes = 16;
+
     public static readonly TimeSpan FullTime = TimeSpan.FromMinutes(90);
 
     /// <summary>For nodes to notice a change, and Prometheus to scrape and evaluate it. It can't be scaled.</summary>
     private static readonly TimeSpan _detection = TimeSpan.FromSeconds(20);
+
+    private static readonly TimeSpan _turn = TimeSpan.FromSeconds(5);
 
     private readonly Random _chance = new(options.Seed);
     private readonly double _scale = options.Time / FullTime;
@@ -23,9 +30,11 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
 
     public async Task RunAsync()
     {
+        // The nodes' traffic passes through this process, so a blocking collection of the history would partition them.
+        GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency;
         await using var prometheus = await PrometheusProcess.StartAsync(options.Folder, _scale, Interval);
         using var over = new CancellationTokenSource();
-        var sampling = SampleAsync(prometheus, over.Token);
+        var background = Task.WhenAll(SampleAsync(prometheus, over.Token), ResumeSubscriptionsAsync(over.Token));
         await RunStageAsync(new(SoakPeriod.Baseline), () => run.Context.HoldAsync(Minutes(8)));
         foreach (var (name, minutes, _) in AlertCheck.Lasting)
         {
@@ -38,26 +47,63 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
             }
         }
 
-        // After bit rot, the faults that roll a disk back are unsafe, so it waits until they have had their turn.
-        var end = Now + Minutes(33);
+        await RunMixedPeriodAsync();
+        await RunStageAsync(new(SoakPeriod.Mixed), () => CacheWarmer.RunAsync(run.Group));
         await RunStageAsync(
-            new(SoakPeriod.Mixed),
-            () => MixAsync([.. faults.Where(fault => fault is not BitRotFault)], Minutes(13))
+            new(SoakPeriod.Recovery),
+            () => run.Context.HoldAsync(Minutes(RecoveryMinutes) + _detection)
         );
-        var injected = new RunHistory(run.Journal.Records).Faults.FindAll(fault => fault.Effect == Effect.Installed);
-        var missing = faults.ExceptBy(injected.Select(fault => fault.Fault), fault => fault.Name);
-        foreach (var fault in missing.OrderBy(fault => fault is BitRotFault).TakeWhile(_ => Now < end))
-        {
-            await RunStageAsync(new(SoakPeriod.Mixed), () => InjectAsync(fault, TimeSpan.FromSeconds(5)));
-        }
-
-        await RunStageAsync(new(SoakPeriod.Mixed), () => MixAsync(faults, end - Now));
-
-        // The rules that count events look back 15 minutes.
-        await RunStageAsync(new(SoakPeriod.Recovery), () => run.Context.HoldAsync(Minutes(16) + _detection));
         await RunStageAsync(new(SoakPeriod.Quiet), () => run.Context.HoldAsync(Minutes(18)));
         await over.CancelAsync();
-        await sampling;
+        await background;
+    }
+
+    private async Task RunMixedPeriodAsync()
+    {
+        // After bit rot, the faults that roll a disk back are unsafe, so it comes last.
+        var (stage, end) = (new Stage(SoakPeriod.Mixed), Now + Minutes(30));
+        var early = faults.Where(fault => fault is not BitRotFault).ToList();
+        await RunStageAsync(stage, () => MixAsync(early, Minutes(15)));
+        var injected = new RunHistory(run.Journal.Records).Faults.FindAll(fault => fault.Effect == Effect.Installed);
+        var missing = early.ExceptBy(injected.Select(fault => fault.Fault), fault => fault.Name);
+        foreach (var fault in missing.TakeWhile(_ => Now < end || options.Faults != "all"))
+        {
+            await RunStageAsync(stage, () => InjectAsync(fault, _turn));
+        }
+
+        await RunStageAsync(stage, () => MixAsync(early, end - Now));
+        foreach (var rot in faults.Except(early))
+        {
+            await RunStageAsync(stage, () => InjectAsync(rot, _turn));
+        }
+
+        await RunStageAsync(stage, () => MixAsync(faults, Minutes(3)));
+        if (run.Context.Rotten is not null)
+        {
+            await RunStageAsync(stage, ReplaceCorruptDiskAsync);
+        }
+    }
+
+    /// <summary>Until an operator does this, the node may rightly alert or exit at any time.</summary>
+    private async Task ReplaceCorruptDiskAsync()
+    {
+        await InjectAsync(FaultList.Parse("lose-disk", out _)[0], _turn);
+        if (run.Journal.Records.OfType<FaultRecord>().Last() is { Fault: "lose-disk", Effect: Effect.Installed })
+        {
+            run.Context.Rotten = null;
+        }
+    }
+
+    /// <summary>The receivers' random failures stop a key now and then, which would hold history and alert.</summary>
+    private async Task ResumeSubscriptionsAsync(CancellationToken over)
+    {
+        using var nodes = new AnyNode(run.Context.World, new Random(options.Seed));
+        while (!over.IsCancellationRequested)
+        {
+            await nodes.SendAsync("POST", $"{Worker.Subscription}/resume");
+            await nodes.SendAsync("POST", $"{Receiver.Subscription}/resume");
+            await Until.PassedAsync(4 * Interval, over);
+        }
     }
 
     private TimeSpan Minutes(double inFullRun) => TimeSpan.FromMinutes(inFullRun * _scale);

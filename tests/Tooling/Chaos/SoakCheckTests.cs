@@ -1,13 +1,15 @@
+using System.Text.RegularExpressions;
 using System.Xml.Linq;
 using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Runs;
 using RaftCluster.Chaos.Soak;
 
 namespace RaftCluster.Tests.Chaos;
 
 /// <summary>The verdicts of <c>chaos soak</c> on made-up samples of 90 minutes.</summary>
-public sealed class SoakCheckTests
+public sealed partial class SoakCheckTests
 {
     private const string NoLeader = "RaftClusterNoLeader";
 
@@ -113,6 +115,16 @@ public sealed class SoakCheckTests
         );
     }
 
+    [Theory, InlineData("alerts.yml"), InlineData("recording.yml")]
+    public void Rules_forget_events_within_the_recovery_period(string file)
+    {
+        var windows = EventWindow().Matches(PrometheusProcess.Rules(file, 1));
+
+        var longest = windows.Max(window => RunCommand.Time(window.Groups[1].Value) ?? TimeSpan.MaxValue);
+
+        Assert.InRange(longest.TotalMinutes, 1, SoakRun.RecoveryMinutes - 1);
+    }
+
     [Theory, InlineData(1, "15m", "5m"), InlineData(0.1, "90s", "30s"), InlineData(0.001, "10s", "1s")]
     public void Rules_are_shortened_with_the_run(double scale, string window, string wait)
     {
@@ -168,4 +180,7 @@ public sealed class SoakCheckTests
         var judged = Judgement.Of(new RunHistory([.. _samples, .. faults, new EndRecord { At = 0 }]));
         return judged with { Unjudged = [.. judged.Unjudged.Except(["the history has no operations"])] };
     }
+
+    [GeneratedRegex(@"\b(?:rate|increase|changes|max_over_time)\([^\[]*\[(\w+)\]")]
+    private static partial Regex EventWindow();
 }

@@ -41,7 +41,7 @@ public sealed class ScheduleTests
     [Fact]
     public void Cycles_end_everything_about_half_of_the_time()
     {
-        var plan = Schedule.Of(FaultList.All, TimeSpan.FromMinutes(30), new Random(1), cycles: true);
+        var plan = Schedule.Of(FaultList.Default, TimeSpan.FromMinutes(30), new Random(1), cycles: true);
         var ends = plan.Where(planned => planned.Fault.Name is "kill-all" or "power-all").ToList();
 
         Assert.InRange(ends.Count / (double)plan.Count, 0.35, 0.65);
@@ -58,6 +58,7 @@ public sealed class ScheduleTests
     [Theory]
     [InlineData("all", 62, null)]
     [InlineData("none", 0, null)]
+    [InlineData("clone,late-mount", 2, null)]
     [InlineData("kill-all, pause-leader,kill-all", 2, null)]
     [InlineData("kill-all,weather", 1, "weather")]
     public void Faults_are_chosen_by_name(string names, int count, string? wrong)
