@@ -26,8 +26,8 @@ public partial class RaftClusterClient
 
     /// <summary>
     /// Drops the token that <see cref="RaftClusterOptions.RenewToken"/> has returned, so that the next request asks for
-    /// another. Call it when the user signs out. Watches that are open continue until you cancel them. A write in
-    /// progress fails instead of being sent with another user's token, and so does a read that began with a JWT.
+    /// another. Call it when the user signs out. Watches that are open continue until you cancel them. A call that
+    /// began with one user's JWT fails instead of continuing as another user.
     /// </summary>
     public void ForgetToken()
     {

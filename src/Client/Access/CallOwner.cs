@@ -9,7 +9,9 @@ namespace RaftCluster.Client;
 /// The user who began a call. None of its writes is sent as another user, who has other rights, and whose idempotency
 /// keys would not prevent a second application.
 /// </summary>
-internal abstract class CallOwner
+/// <remarks>Only a JWT identifies a user: a service rotates its token by taking one with another name.</remarks>
+/// <param name="period">The period in which the call began; null if its tokens come from a provider.</param>
+internal sealed class CallOwner(SignInPeriod? period)
 {
     internal static readonly HttpRequestOptionsKey<(CallOwner Owner, bool IsWrite)> Key = new(nameof(CallOwner));
 
@@ -18,8 +20,27 @@ internal abstract class CallOwner
          "detail":"the client did not send the request, because the user who began it has signed out"}
         """;
 
+    // The last token that the call was sent with.
+    private string? _sent;
+
+    internal SignInPeriod? Period => period;
+
     /// <summary>Whether the call's next request may be sent with a token.</summary>
-    internal abstract bool Allows(string? token, bool isWrite);
+    internal bool Allows(string? token, bool isWrite)
+    {
+        var sent = Interlocked.CompareExchange(ref _sent, token, null);
+
+        // A read that has not been sent yet has nothing of the previous user, so it may outlast its period.
+        var isAllowed = period is null
+            ? MayFollow(sent, token)
+            : MayFollow(period.LastToken, token) || (!isWrite && MayFollow(sent, token));
+        if (isAllowed)
+        {
+            Volatile.Write(ref _sent, token);
+        }
+
+        return isAllowed;
+    }
 
     /// <summary>It has the form of a node's response, so an earlier attempt's unknown outcome stays unknown.</summary>
     internal static HttpResponseMessage Rejection() =>
@@ -28,18 +49,18 @@ internal abstract class CallOwner
             Content = new StringContent(SignedOut, Encoding.UTF8, "application/problem+json"),
         };
 
-    /// <summary>A JWT's issuer and subject, or the NAME of NAME.SECRET, or else the token itself.</summary>
-    protected static (string? Issuer, string Name) UserOf(string token)
+    /// <summary>A JWT's issuer and subject; null for any other token.</summary>
+    internal static (string Issuer, string Subject)? UserOf(string? token)
     {
         try
         {
-            if (token.Split('.') is [_, var payload, _])
+            if (token?.Split('.') is [_, var payload, _])
             {
                 using var json = JsonDocument.Parse(Base64Url.DecodeFromChars(payload));
                 var claims = json.RootElement;
                 if (claims.TryGetProperty("iss", out var issuer) && claims.TryGetProperty("sub", out var subject))
                 {
-                    return (issuer.GetRawText(), subject.GetRawText());
+                    return (issuer.ToString(), subject.ToString());
                 }
             }
         }
@@ -48,34 +69,9 @@ internal abstract class CallOwner
             // A token's name may contain a dot.
         }
 
-        return (null, token.LastIndexOf('.') is > 0 and var dot ? token[..dot] : token);
+        return null;
     }
-}
 
-/// <summary>The user of one call, known from its first token, and from its sign-in period if it has one.</summary>
-internal sealed class CallUser(Transport transport, SignInPeriod? period) : CallOwner
-{
-    private readonly int _signOuts = transport.SignOuts;
-    private string? _first;
-
-    internal SignInPeriod? Period => period;
-
-    internal override bool Allows(string? token, bool isWrite)
-    {
-        var first = Interlocked.CompareExchange(ref _first, token, null);
-        if (period?.Allows(token, isWrite) is { } isAllowed && (isAllowed || isWrite))
-        {
-            return isAllowed;
-        }
-
-        if (first is null || first == token)
-        {
-            return true;
-        }
-
-        // A service rotates its token by taking one with another name. So without a JWT, a read continues, and only a
-        // sign-out stops a write.
-        var user = UserOf(first);
-        return user == UserOf(token ?? "") || (user.Issuer is null && (!isWrite || _signOuts == transport.SignOuts));
-    }
+    private static bool MayFollow(string? earlier, string? token) =>
+        earlier == token || UserOf(earlier) is not { } user || user == UserOf(token);
 }

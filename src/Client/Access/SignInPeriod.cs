@@ -1,18 +1,18 @@
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The user of <see cref="RaftClusterOptions.RenewToken"/> until the next <see cref="RaftClusterClient.ForgetToken"/>.
+/// The time until <see cref="RaftClusterClient.ForgetToken"/> drops a JWT of
+/// <see cref="RaftClusterOptions.RenewToken"/>.
 /// </summary>
-internal sealed class SignInPeriod : CallOwner
+internal sealed class SignInPeriod
 {
-    // Null until the period ends, and empty if it had no token.
     private volatile string? _lastToken;
     private WriteBatcher? _batcher;
 
-    internal void End(string? lastToken) => _lastToken = lastToken ?? "";
+    /// <summary>The JWT that was dropped; null until the period ends.</summary>
+    internal string? LastToken => _lastToken;
 
-    internal override bool Allows(string? token, bool isWrite) =>
-        _lastToken is not { } last || (token is not null && UserOf(token) == UserOf(last));
+    internal void End(string lastToken) => _lastToken = lastToken;
 
     /// <summary>A batch has one token, so it must not mix the writes of two periods.</summary>
     internal WriteBatcher GetBatcher(RaftClusterOptions options, AttemptSender sender) =>
@@ -21,7 +21,8 @@ internal sealed class SignInPeriod : CallOwner
             () =>
                 new WriteBatcher(
                     options,
-                    (batch, endpoint, limit, end) => sender.SendAsync(batch with { Owner = this }, endpoint, limit, end)
+                    (batch, endpoint, limit, end) =>
+                        sender.SendAsync(batch with { Owner = new(this) }, endpoint, limit, end)
                 )
         );
 }

@@ -89,9 +89,15 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     {
         lock (_gate)
         {
-            _signIn.End(_cached?.Token);
+            var dropped = _cached?.Token;
             (_cached, _last) = (null, null);
-            _signIn = new();
+
+            // If no user was signed in, the pending calls belong to the user who signs in next.
+            if (dropped is not null && CallOwner.UserOf(dropped) is not null)
+            {
+                _signIn.End(dropped);
+                _signIn = new();
+            }
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
@@ -22,6 +23,7 @@ internal sealed partial class ClientTelemetry
     private readonly Histogram<double> _duration;
     private readonly Counter<long> _retries;
     private readonly Counter<long> _leaderChanges;
+    private readonly ConcurrentDictionary<(string Table, Type Type), bool> _patchedInPlace = new();
     private KnownLeader? _knownLeader;
 
     internal ClientTelemetry(RaftClusterOptions options)
@@ -143,6 +145,17 @@ internal sealed partial class ClientTelemetry
 
     internal void WarnOfAbsentTable(string table) => LogAbsentTable(_log, table);
 
+    internal void WarnOfErasedFields(string table, Type type) => LogErasedFields(_log, table, type.Name);
+
+    /// <summary>Warns only once, because the client can't tell which of these patches overwrite anything.</summary>
+    internal void WarnOfPatchInPlace(string table, Type type)
+    {
+        if (_patchedInPlace.TryAdd((table, type), true))
+        {
+            LogPatchInPlace(_log, table, type.Name);
+        }
+    }
+
     private static string NameOf(Call call) => call.Name.Length > 0 ? call.Name : "cluster";
 
     [LoggerMessage(
@@ -168,6 +181,24 @@ internal sealed partial class ClientTelemetry
         EventName = "AbsentTable"
     )]
     private static partial void LogAbsentTable(ILogger log, string table);
+
+    [LoggerMessage(
+        21,
+        LogLevel.Warning,
+        "A write to the table {Table} replaces an element of a collection, and erases JSON fields that the type {Type} "
+            + "lacks. To keep them, use PatchAsync with Set",
+        EventName = "ErasedFields"
+    )]
+    private static partial void LogErasedFields(ILogger log, string table, string type);
+
+    [LoggerMessage(
+        22,
+        LogLevel.Warning,
+        "PatchAsync(row, row.Value) can't tell what has changed in a {Type} of the table {Table}. It may overwrite "
+            + "other clients' changes, or keep removed dictionary entries. Use PatchAsync with Set",
+        EventName = "PatchInPlace"
+    )]
+    private static partial void LogPatchInPlace(ILogger log, string table, string type);
 
     private sealed record KnownLeader(string Leader, long Term);
 }

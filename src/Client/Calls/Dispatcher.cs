@@ -347,7 +347,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
     }
 
     private WriteBatcher GetBatcher(Call call) =>
-        (call.Owner as CallUser)?.Period?.GetBatcher(options, _sender)
+        call.Owner?.Period?.GetBatcher(options, _sender)
         ?? LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, _sender.SendAsync));
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>

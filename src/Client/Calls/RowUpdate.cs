@@ -101,7 +101,12 @@ internal static class RowUpdate
     /// Resolves a conflict by merging its versions into one row. Columns that the type lacks come from the version that
     /// equals the result, or else from the first. There are no versions if all of them were deletes.
     /// </summary>
-    internal static byte[] Merged<T>(List<JsonElement> versions, Func<IReadOnlyList<T>, T> merge, JsonTypeInfo<T> type)
+    internal static byte[] Merged<T>(
+        List<JsonElement> versions,
+        Func<IReadOnlyList<T>, T> merge,
+        JsonTypeInfo<T> type,
+        Action<string> onLoss
+    )
     {
         var values = versions.ConvertAll(version => version.Deserialize(type)!);
         var before = values.ConvertAll(value => Columns(value, type));
@@ -115,7 +120,8 @@ internal static class RowUpdate
                     JsonObject.Create(versions[baseVersion])!,
                     before[baseVersion],
                     TypedJson.Changed(merged, type, before[baseVersion]),
-                    new(type)
+                    new(type),
+                    onLoss
                 )
         );
     }

@@ -199,7 +199,14 @@ public sealed class ConflictClient
         }
 
         var versions = read.Versions.Where(static version => !version.Deleted).Select(static one => one.Value);
-        var merged = CallScope.Outside(() => RowUpdate.Merged([.. versions], merge, type));
+        var merged = CallScope.Outside(() =>
+            RowUpdate.Merged(
+                [.. versions],
+                merge,
+                type,
+                _ => _dispatcher.Connection.Telemetry.WarnOfErasedFields(table, typeof(T))
+            )
+        );
         await ResolveAsync(table, read, merged, cancellation);
         return true;
     }

@@ -9,13 +9,13 @@ namespace RaftCluster.Client;
 internal static class RowOverlay
 {
     /// <summary>Returns a copy of <paramref name="stored"/> with the difference of the other two.</summary>
-    /// <remarks><paramref name="protects"/> enforces <see cref="WriteOptions.ProtectUnknownFields"/>.</remarks>
+    /// <remarks><paramref name="onLoss"/> gets the path of a field that the type lacks and the copy loses.</remarks>
     internal static JsonObject Apply(
         JsonObject stored,
         JsonObject before,
         JsonObject after,
         JsonShape shape,
-        bool protects = false
+        Action<string>? onLoss
     )
     {
         var result = stored.DeepClone().AsObject();
@@ -46,7 +46,7 @@ internal static class RowOverlay
                     old,
                     value,
                     shape.Field(after, name),
-                    protects
+                    onLoss
                 );
             }
         }
@@ -62,27 +62,58 @@ internal static class RowOverlay
         JsonNode? before,
         JsonNode? after,
         JsonShape shape,
-        bool protects
+        Action<string>? onLoss
     ) =>
         (stored, before, after) switch
         {
-            (JsonObject found, JsonObject old, JsonObject value) when CanRemove(found, old, value) => Apply(
+            (JsonObject found, JsonObject old, JsonObject value) when CanRemove(found, old, value, shape) => Apply(
                 found,
                 old,
                 value,
                 shape,
-                protects
+                onLoss
             ),
-            (JsonArray found, JsonArray old, JsonArray value) => Apply(found, old, value, shape.Element, protects),
+            (JsonArray found, JsonArray old, JsonArray value) => Apply(found, old, value, shape.Element, onLoss),
+            (JsonObject found, JsonObject, JsonObject { Count: > 0 } value) => Replace(
+                found,
+                value,
+                shape.Element,
+                onLoss
+            ),
             _ => after?.DeepClone(),
         };
 
+    private static JsonNode Replace(JsonObject stored, JsonObject after, JsonShape entry, Action<string>? onLoss)
+    {
+        Report(stored.Select(one => entry.FindUnknown(one.Value, entry.Normalize(one.Value))), onLoss);
+        return after.DeepClone();
+    }
+
+    private static void Report(IEnumerable<string?> paths, Action<string>? onLoss)
+    {
+        if (onLoss is not null && paths.FirstOrDefault(static path => path is not null) is { } lost)
+        {
+            onLoss(lost);
+        }
+    }
+
     /// <summary>False if a removed member is stored under another name, as a dictionary's key may be.</summary>
-    private static bool CanRemove(JsonObject stored, JsonObject before, JsonObject after) =>
-        before.All(member => member.Value is null || after.ContainsKey(member.Key) || stored.ContainsKey(member.Key));
+    private static bool CanRemove(JsonObject stored, JsonObject before, JsonObject after, JsonShape shape) =>
+        before.All(member =>
+            member.Value is null
+            || after.ContainsKey(member.Key)
+            || stored.ContainsKey(member.Key)
+            || shape.Property(after, member.Key) is not null
+        );
 
     /// <summary>Keeps the stored form of each unchanged element, wherever it has moved.</summary>
-    private static JsonArray Apply(JsonArray stored, JsonArray before, JsonArray after, JsonShape shape, bool protects)
+    private static JsonArray Apply(
+        JsonArray stored,
+        JsonArray before,
+        JsonArray after,
+        JsonShape shape,
+        Action<string>? onLoss
+    )
     {
         // An initializer may give each reading another value, so prefer the caller's reading. That is not possible if
         // a set has reordered the elements.
@@ -103,12 +134,12 @@ internal static class RowOverlay
         var dropped = unused
             .Values.SelectMany(static equal => equal)
             .Select(at => shape.FindUnknown(stored[at], IsAt(at) ? before[at] : typed[at]));
-        return protects && hasNew && dropped.FirstOrDefault(static path => path is not null) is { } lost
-            ? throw new InvalidOperationException(
-                $"The update would erase {lost}, which the row's type lacks. Nothing was written. "
-                    + "Change the list element with PatchAsync and Set."
-            )
-            : result;
+        if (hasNew)
+        {
+            Report(dropped, onLoss);
+        }
+
+        return result;
 
         // Without metadata, the stored element must have all fields of the typed one.
         bool IsAt(int at) =>

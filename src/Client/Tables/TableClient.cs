@@ -16,6 +16,7 @@ public class TableClient
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
     {
         Name = name;
+        Telemetry = dispatcher.Connection.Telemetry;
         Indexes = new IndexCatalog(name, dispatcher, requests);
         _rows = new RowCalls(name: "rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
     }
@@ -25,6 +26,9 @@ public class TableClient
 
     /// <summary>The table's indexes.</summary>
     public virtual IndexCatalog Indexes { get; }
+
+    /// <summary>Null in a test double.</summary>
+    internal ClientTelemetry? Telemetry { get; }
 
     /// <summary>Reads one row.</summary>
     /// <param name="key">The row's key.</param>

@@ -25,10 +25,18 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
         if (isInPlace)
         {
+            var mayOverwrite = options.Idempotency.IsGiven;
+
             // The caller may have assigned a missing column its default, which leaves no trace in the object.
             foreach (var (name, _) in after.Where(column => column.Value is not null && !names.Contains(column.Key)))
             {
+                mayOverwrite |= before[name] is not null && !options.When.NamesRevision;
                 _ = before.Remove(name);
+            }
+
+            if (mayOverwrite)
+            {
+                rows.Telemetry?.WarnOfPatchInPlace(rows.Name, typeof(T));
             }
         }
         else if (baseline is not null)
@@ -46,7 +54,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             }
         }
 
-        var wanted = Overlay(stored, before, after);
+        var wanted = Overlay(stored, before, after, WarnOfLoss);
         var patch = MergePatch.Between(stored, wanted);
 
         // A caller's idempotency key stands for one request, and a compare-and-swap would differ at each repetition.
@@ -126,8 +134,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
                 : one.Key == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName
         );
 
-    private JsonObject Overlay(JsonObject stored, JsonObject before, JsonObject after) =>
-        RowOverlay.Apply(stored, before, after, new(type));
+    private JsonObject Overlay(JsonObject stored, JsonObject before, JsonObject after, Action<string>? onLoss = null) =>
+        RowOverlay.Apply(stored, before, after, new(type), onLoss);
+
+    private void WarnOfLoss(string _) => rows.Telemetry?.WarnOfErasedFields(rows.Name, typeof(T));
 
     private JsonObject AsTyped(JsonObject row) => MergePatch.Object(TypedJson.Read(MergePatch.Bytes(row), type)!, type);
 
@@ -177,7 +187,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
                 Durability = options.Durability is Durability.Leader ? Durability.Quorum : options.Durability,
                 Lease = options.TimeToLive is null ? current.Lease : null,
             };
-            var row = MergePatch.Bytes(Overlay(Parse(current.Value), before, after));
+            var row = MergePatch.Bytes(Overlay(Parse(current.Value), before, after, WarnOfLoss));
             try
             {
                 var result = await rows.PutAsync(key, row, write, cancellation);

@@ -80,8 +80,8 @@ public class TableClient<T>
     /// </summary>
     /// <remarks>
     /// Nulls and defaults are stored even if the serializer omits them. But the column's default applies in a new row,
-    /// unless the value overrides an initializer, and for a null that the column forbids. A changed list element is
-    /// replaced as a whole: see <see cref="WriteOptions.ProtectUnknownFields"/>.
+    /// unless the property is required or overrides an initializer, and for a null that the column forbids. A changed
+    /// list element is replaced as a whole: see <see cref="WriteOptions.ProtectUnknownFields"/>.
     /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="change">
@@ -175,15 +175,19 @@ public class TableClient<T>
         var baseline = read.Baseline.Value is { } known && known.IsOf(read.Value) ? known : null;
 
         // The original value is unknown if the caller has made the row and then changed it, so all columns are sent.
-        return baseline is null && ReferenceEquals(read.Value, changed)
-            ? PatchAsync(read.Key, changed, options, cancellation)
-            : new TypedPatch<T>(Rows, _type).SendAsync(
-                read,
-                baseline,
-                changed,
-                options ?? WriteOptions.Default,
-                cancellation
-            );
+        if (baseline is null && ReferenceEquals(read.Value, changed))
+        {
+            Rows?.Telemetry?.WarnOfPatchInPlace(Rows.Name, typeof(T));
+            return PatchAsync(read.Key, changed, options, cancellation);
+        }
+
+        return new TypedPatch<T>(Rows, _type).SendAsync(
+            read,
+            baseline,
+            changed,
+            options ?? WriteOptions.Default,
+            cancellation
+        );
     }
 
     /// <summary>

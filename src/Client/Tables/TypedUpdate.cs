@@ -35,7 +35,16 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         }
 
         var stored = _takesDefault ? await ReadBackAsync(written, options, cancellation) : null;
-        return (written with { Value = stored?.Value ?? MergePatch.Bytes(_row) }).Typed(type);
+        written = written with { Value = stored?.Value ?? MergePatch.Bytes(_row) };
+        try
+        {
+            return written.Typed(type);
+        }
+        catch (JsonException)
+        {
+            // The write has succeeded, even if the table has no column for a required property.
+            return written.Typed(TypedJson.Lenient(type));
+        }
     }
 
     /// <summary>Adds to a stored value what it needs to be read as the wanted one.</summary>
@@ -52,11 +61,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         JsonShape shape
     )
     {
-        if (
-            (stored, wanted) is (JsonArray list, JsonArray elements)
-            && list.Count == elements.Count
-            && !JsonNode.DeepEquals(wanted, found)
-        )
+        if ((stored, wanted) is (JsonArray list, JsonArray elements) && list.Count == elements.Count)
         {
             foreach (var (at, element) in elements.Index())
             {
@@ -79,6 +84,8 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         {
             var (read, needed) = ((found as JsonObject)?[name], (required as JsonObject)?[name]);
             var storedName = shape.NameIn(target, name);
+            var isMissing =
+                storedName is null && (needed is not null || shape.Property(fields, name) is { IsRequired: true });
             if (
                 storedName is not null
                 && (target[storedName], value) is (JsonObject, JsonObject) or (JsonArray, JsonArray)
@@ -87,7 +94,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
                 Complete(target[storedName], value, read, needed, shape.Field(fields, name));
             }
             else if (
-                (found is null || !JsonNode.DeepEquals(read, value) || (storedName is null && needed is not null))
+                (found is null || !JsonNode.DeepEquals(read, value) || isMissing)
                 && shape.Property(fields, name) is not null
             )
             {
@@ -132,7 +139,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         var shape = new JsonShape(type);
         var stored = JsonNode.Parse(read.Value.Span)!.AsObject();
         var wanted = TypedJson.Columns(changed!, type, before);
-        _row = RowOverlay.Apply(stored, before, after, shape, options.ProtectUnknownFields);
+        _row = RowOverlay.Apply(stored, before, after, shape, path => ReportLoss(path, options));
         var omitted = wanted
             .Select(static column => column.Key)
             .Where(name => shape.NameIn(_row, name) is null && shape.Property(wanted, name) is not null)
@@ -150,35 +157,50 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         _optional.AddRange(
             omitted.Where(name => wanted[name] is null).Select(name => shape.NameIn(stored, name)).OfType<string>()
         );
-        Complete(_row, wanted, AsRead(type, before), after, shape);
+        Complete(_row, wanted, TryReadAsType(before), after, shape);
         _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
         return MergePatch.Bytes(_row);
     }
 
+    private void ReportLoss(string path, WriteOptions options)
+    {
+        if (options.ProtectUnknownFields)
+        {
+            throw new InvalidOperationException(
+                $"The update would erase {path}, which the row's type lacks. Nothing was written. "
+                    + "Change the element with PatchAsync and Set."
+            );
+        }
+
+        rows.Telemetry?.WarnOfErasedFields(rows.Name, typeof(T));
+    }
+
     /// <summary>
     /// As in a put, the columns that the serializer omits get their defaults, such as a generated id. But a value that
-    /// differs from the type's own initializer was chosen by the caller, so it is stored.
+    /// is required, or differs from the type's own initializer, was chosen by the caller, so it is stored.
     /// </summary>
     /// <returns>Whether the row has more than the serializer wrote.</returns>
     private bool Create(T value, JsonObject serialized)
     {
         _row = serialized.DeepClone().AsObject();
-        if ((AsRead(type, []) ?? AsRead(TypedJson.Lenient(type), [])) is { } found)
-        {
-            Complete(_row, TypedJson.Columns(value, type, []), found, required: null, new JsonShape(type));
-        }
 
+        // If the type can't read its own JSON, this throws before anything is written.
+        var found = TryReadAsType([]) ?? ReadAs(TypedJson.Lenient(type), []);
+        Complete(_row, TypedJson.Columns(value, type, []), found, required: null, new JsonShape(type));
         _optional = [.. _row.Select(static column => column.Key).Where(name => !serialized.ContainsKey(name))];
         _takesDefault =
             type.PolymorphismOptions is not null || type.Properties.Any(one => !serialized.ContainsKey(one.Name));
         return !JsonNode.DeepEquals(_row, serialized);
     }
 
-    private JsonObject? AsRead(JsonTypeInfo<T> reader, JsonObject before)
+    private JsonObject ReadAs(JsonTypeInfo<T> reader, JsonObject before) =>
+        TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(_row), reader)!, type, before);
+
+    private JsonObject? TryReadAsType(JsonObject before)
     {
         try
         {
-            return TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(_row), reader)!, type, before);
+            return ReadAs(type, before);
         }
         catch (JsonException)
         {

@@ -30,7 +30,6 @@ internal sealed class Transport : IDisposable
     private readonly HttpMessageInvoker? _unpooled;
     private readonly TokenSource? _tokens;
     private readonly bool _hasProvider;
-    private int _signOuts;
     private volatile bool _hasBlocked;
 
     /// <exception cref="IOException">A file that the options name can't be read.</exception>
@@ -72,16 +71,10 @@ internal sealed class Transport : IDisposable
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
-    internal int SignOuts => Volatile.Read(ref _signOuts);
-
     internal CallOwner? NewOwner() =>
-        _hasProvider || _tokens?.Renewal is not null ? new CallUser(this, _tokens?.Renewal?.SignIn) : null;
+        _hasProvider || _tokens?.Renewal is not null ? new CallOwner(_tokens?.Renewal?.SignIn) : null;
 
-    internal void ForgetToken()
-    {
-        _ = Interlocked.Increment(ref _signOuts);
-        _tokens?.Renewal?.Forget();
-    }
+    internal void ForgetToken() => _tokens?.Renewal?.Forget();
 
     /// <summary>Creates a watch for the token of one request; null if no change of it can be detected.</summary>
     internal TokenWatch? WatchToken() => _tokens?.Peek is { } peek ? new TokenWatch(peek) : null;

@@ -63,7 +63,7 @@ public sealed class TelemetryTests
         Assert.Equal([Call, "raftcluster.client.retries", "raftcluster.client.leader_changes", Call, Call], measured);
     }
 
-    private sealed class Log : ILoggerFactory, ILogger
+    internal sealed class Log : ILoggerFactory, ILogger
     {
         internal List<string> Lines { get; } = [];
 

@@ -8,6 +8,7 @@ namespace RaftCluster.Tests.Client;
 public sealed class UserChangeTests : IDisposable
 {
     private const string Body = """{"revision":7,"version":1,"items":[],"next":"a"}""";
+    private const string Batch = """{"items":[{"status":200,"revision":7,"version":1}]}""";
 
     private readonly Script _script = new();
     private string _token = Jwt("ada");
@@ -20,7 +21,10 @@ public sealed class UserChangeTests : IDisposable
     [InlineData(false, "ada", "bob", false, true)]
     [InlineData(false, "ada", "ada", true, false)]
     [InlineData(false, "old.secret", "new.secret", false, false)]
-    [InlineData(false, "ada.secret", "bob.secret", true, true)]
+    [InlineData(false, "old.secret", "new.secret", true, false)]
+    [InlineData(true, "old.secret", "new.secret", true, false)]
+    [InlineData(true, "guest.secret", "ada", true, false)]
+    [InlineData(true, "ada", "service.secret", true, true)]
     [InlineData(true, "ada", "bob", true, true)]
     [InlineData(true, "ada", "ada", true, false)]
     public async Task Update_writes_only_as_the_user_who_read(
@@ -129,18 +133,51 @@ public sealed class UserChangeTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Write_is_retried_with_a_services_rotated_token(bool batches)
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task Write_before_the_first_sign_in_belongs_to_that_user(bool batches, bool signsOut)
     {
-        using var client = Open(batches: batches);
+        var signIn = new TaskCompletionSource<string>();
+        using var client = Open(renews: true, batches, signIn.Task);
+        if (signsOut)
+        {
+            _ = _script.Then(_ =>
+            {
+                _token = Jwt("bob");
+                client.ForgetToken();
+                throw new IOException();
+            });
+        }
+
+        _ = _script.Json(200, batches ? Batch : Body);
+
+        var write = client.PutAsync("a", new byte[1], null, Cancellation);
+        client.ForgetToken();
+        signIn.SetResult(_token);
+
+        var failure = await Record.ExceptionAsync(() => write);
+        Assert.Equal(signsOut ? typeof(OutcomeUnknownException) : null, failure?.GetType());
+        Assert.Equal($"Bearer {Jwt("ada")}", Assert.Single(_script.Requests).Header("Authorization"));
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task Write_is_retried_with_a_services_rotated_token(bool renews, bool batches)
+    {
+        using var client = Open(renews, batches);
         _token = "old.secret";
         _ = _script.Then(_ =>
         {
             _token = "new.secret";
+            client.ForgetToken();
             throw new HttpRequestException(HttpRequestError.ConnectionError);
         });
-        _ = _script.Json(200, batches ? """{"items":[{"status":200,"revision":7,"version":1}]}""" : Body);
+        _ = _script.Json(200, batches ? Batch : Body);
 
         Assert.IsType<PutResult.Written>(await client.PutAsync("a", new byte[1], null, Cancellation));
 
@@ -163,7 +200,9 @@ public sealed class UserChangeTests : IDisposable
                 FollowLeader = false,
                 GatherWrites = batches,
                 TokenProvider = renews ? null : _ => new(_token),
-                RenewToken = renews ? (_, _) => new(signIn ?? Task.FromResult(_token)) : null,
+                RenewToken = renews
+                    ? (_, _) => new(signIn is { IsCompleted: false } ? signIn : Task.FromResult(_token))
+                    : null,
             }
         );
 }

@@ -65,6 +65,8 @@ public abstract partial class AccountTests : NodeTests
         public required string? Plan { get; set; }
 
         public bool Active { get; set; } = true;
+
+        public List<Member>? Guests { get; set; }
     }
 
     internal sealed record Line(string Sku, DateTimeOffset At)

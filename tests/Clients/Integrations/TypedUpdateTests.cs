@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using RaftCluster.Client;
+using RaftCluster.Tests.Client;
 
 namespace RaftCluster.Tests.Integrations;
 
@@ -161,16 +162,126 @@ public sealed class TypedUpdateTests : AccountTests
             );
     }
 
-    [Fact]
-    public async Task New_row_keeps_false_beside_an_omitted_required_property()
+    [Theory]
+    [InlineData("nullable", null)]
+    [InlineData("nullable with a default", null)]
+    [InlineData("not nullable", "trial")]
+    [InlineData("absent", null)]
+    public async Task New_row_keeps_false_beside_an_omitted_required_property(string column, string? plan)
     {
-        await StoreAsync("{}", new() { Columns = [.. _withDefaults.Columns!.Value.Take(3)] });
+        var text = new Column(column == "absent" ? "other" : "plan", ColumnType.Text);
+        text = column switch
+        {
+            "not nullable" => text.WithDefault("\"trial\""),
+            "nullable with a default" => text.OrNull().WithDefault("\"trial\""),
+            _ => text.OrNull(),
+        };
+        await StoreAsync("{}", new() { Columns = [_withDefaults.Columns!.Value[0], text] });
+        var members = Client.Table("t", AccountJson.Default.Member);
 
-        var created = await Client
-            .Table("t", AccountJson.Default.Member)
-            .UpdateAsync("2", _ => new() { Plan = null, Active = false }, null, Cancellation);
+        var created = await members.UpdateAsync("2", _ => new() { Plan = null, Active = false }, null, Cancellation);
 
-        Assert.Equal(new Member { Plan = "trial", Active = false }, created.Value);
+        Assert.Equal(new Member { Plan = plan, Active = false }, created.Value);
+        Assert.Equal(column != "absent", (await StoredAsync("2")).Contains("'plan'", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task New_row_stores_required_properties_at_any_depth()
+    {
+        await StoreAsync("{}");
+        var members = Client.Table("t", AccountJson.Default.Member);
+
+        await members.UpdateAsync(
+            "2",
+            _ => new() { Plan = null, Guests = [new() { Plan = null }] },
+            null,
+            Cancellation
+        );
+
+        Assert.Equal("{'active':true,'guests':[{'active':true,'plan':null}],'plan':null}", await StoredAsync("2"));
+    }
+
+    [Fact]
+    public async Task Clearing_an_initialized_property_keeps_unknown_fields()
+    {
+        await StoreAsync("{'payment':{'$type':'card','amount':5,'new':1}}");
+
+        await Accounts.UpdateAsync(
+            "1",
+            one => one! with { Payment = new Card(5) { Brand = null } },
+            null,
+            Cancellation
+        );
+
+        Assert.Contains("'amount':5,'new':1,'brand':null", await StoredAsync(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Write_warns_only_if_it_erases_an_unknown_field(bool patches)
+    {
+        await StoreAsync(Stored);
+        using var log = new TelemetryTests.Log();
+        using var client = Open(log);
+        var accounts = client.Table("t", AccountJson.Default.Account);
+
+        Assert.Equal(0, await WarningsAfterAsync(lines => [lines[1], lines[0]]));
+        Assert.Equal(1, await WarningsAfterAsync(lines => [lines[0] with { Count = 3 }, lines[1]]));
+        Assert.Equal(1, await WarningsAfterAsync(lines => [lines[0] with { Count = 4 }, lines[1]]));
+
+        async Task<int> WarningsAfterAsync(Func<List<Line>, List<Line>> change)
+        {
+            Account Change(Account? one) => one! with { Lines = change(one.Lines) };
+            var row = (await accounts.GetAsync("1", null, Cancellation)).Row!;
+            await (
+                patches
+                    ? (Task)accounts.PatchAsync(row, Change(row.Value), null, Cancellation)
+                    : accounts.UpdateAsync("1", Change, null, Cancellation)
+            );
+            return log.Lines.Count(line => line.Contains("erases JSON fields", StringComparison.Ordinal));
+        }
+    }
+
+    [Fact]
+    public async Task Dictionary_with_respelled_keys_warns_of_erased_fields()
+    {
+        await StoreAsync("{'paid':{'01':{'amount':5},'02':{'amount':5,'new':1}}}");
+        using var log = new TelemetryTests.Log();
+        using var client = Open(log);
+        var table = client.Table("t", TypeOf<Dictionary<string, Dictionary<int, Payment>>>(JsonSerializerOptions.Web));
+
+        await table.UpdateAsync("1", _ => new() { ["paid"] = new() { [2] = new(5) } }, null, Cancellation);
+
+        Assert.Contains(log.Lines, line => line.Contains("erases JSON fields", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("{'active':true,'lines':[]}", "none", 0)]
+    [InlineData("{'active':true,'lines':[]}", "key", 1)]
+    [InlineData("{'lines':[]}", "none", 1)]
+    [InlineData("{'lines':[]}", "revision", 0)]
+    public async Task Patch_in_place_warns_once_if_it_may_overwrite(string stored, string option, int warnings)
+    {
+        using var log = new TelemetryTests.Log();
+        using var client = Open(log);
+        var accounts = client.Table("t", TypeOf<Switch>(JsonSerializerOptions.Web));
+        for (var round = 0; round < 2; round++)
+        {
+            await StoreAsync(stored);
+            var row = (await accounts.GetAsync("1", null, Cancellation)).Row!;
+            row.Value.Lines.Add(1);
+            WriteOptions? options = option switch
+            {
+                "key" => new() { Idempotency = Idempotency.Key($"job{round}") },
+                "revision" => new() { When = Precondition.AtRevision(row.Revision) },
+                _ => null,
+            };
+
+            Assert.IsType<PutResult.Written>(await accounts.PatchAsync(row, row.Value, options, Cancellation));
+        }
+
+        Assert.Equal(warnings, log.Lines.Count(line => line.Contains("may overwrite", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -226,4 +337,16 @@ public sealed class TypedUpdateTests : AccountTests
         Assert.EndsWith("key is '1'.", failed.Message, StringComparison.Ordinal);
         Assert.Equal("$.active", failed.Path);
     }
+
+    private RaftClusterClient Open(TelemetryTests.Log log) =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = [Url],
+                Patience = ClientOptions.Patience,
+                LoggerFactory = log,
+            }
+        );
+
+    private sealed record Switch(bool Active, List<int> Lines);
 }
