@@ -46,6 +46,11 @@ public sealed record ClusterStatus
     /// </summary>
     public string? LeaderUnreachable { get; init; }
 
+    /// <summary>
+    /// Why <c>--strict-addresses</c> leaves this node without a leader, and the remedy; null if it does not.
+    /// </summary>
+    public string? AddressProblem { get; init; }
+
     /// <summary>Why this node is being rebuilt from the others; null when it is not.</summary>
     public string? Rebuilding { get; init; }
 

@@ -27,6 +27,13 @@ public sealed record ConsensusOptions
     /// <summary>An alternative address for a node that is not at its configured one; null for none.</summary>
     internal Func<string, PeerAddress?> AlternativeAddress { get; init; } = static _ => null;
 
+    /// <summary>The members as the operator has specified them for this start.</summary>
+    internal ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
+
+    /// <summary>Gets this cluster's committed configuration from each node at <c>--join</c> that has a leader.</summary>
+    internal Func<Task<ConfigurationAt[]>> ListMembersAtJoin { get; init; } =
+        static () => Task.FromResult<ConfigurationAt[]>([]);
+
     internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
     /// <summary>Secures the connections between nodes; null for clear text.</summary>

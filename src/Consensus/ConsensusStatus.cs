@@ -163,6 +163,11 @@ public sealed record ConsensusStatus(
     /// </summary>
     public string? LeaderUnreachable { get; init; }
 
+    /// <summary>
+    /// Why <c>--strict-addresses</c> leaves this node without a leader, and the remedy; null if it does not.
+    /// </summary>
+    public string? AddressProblem { get; init; }
+
     public DiskHealth DiskHealth { get; init; }
 
     /// <summary>The evidence for a slow or stalled disk, for operators; null if the disk is neither.</summary>

@@ -21,11 +21,13 @@ internal static class ExclusionMessages
         + "(docs/operate/members.md)";
 
     public static string Unconfirmed(string caller) =>
-        $"{caller} may be a clone: it has an unknown address, which no known member confirms. {AllowMove}";
+        $"this node rejects {caller}, which may be a clone: no known member confirms its address. If it is the real "
+        + $"{caller}, restart this node with the current addresses in --members, or once with "
+        + "--strict-addresses=false (docs/operate/members.md)";
 
     public static string AllowMove =>
-        "If this lasts, and the nodes are not clones, restart them once with --strict-addresses=false "
-        + "(docs/operate/members.md)";
+        "If the running voters that have kept their addresses are not a majority, and you mean to move the cluster, "
+        + "restart all nodes once with --strict-addresses=false (docs/operate/members.md)";
 
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because nodes restarted with empty data directories or old "

@@ -9,6 +9,12 @@ namespace RaftCluster.Node.Consensus;
 public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, IClusterStatus
 {
     /// <summary>
+    /// Whether this node is the only voter, and runs on corrupt rows. It exits if it can't apply an entry, so work that
+    /// can wait should propose none.
+    /// </summary>
+    bool HasCorruptRows => false;
+
+    /// <summary>
     /// Hands the leadership over, if this node has it and another node can take it, and waits until that one leads.
     /// </summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>

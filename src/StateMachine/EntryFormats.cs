@@ -34,8 +34,8 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.Patch.HasPaths"/>.</summary>
     public const byte OfPathPatches = 9;
 
-    /// <summary>The oldest format whose readers keep a table definition's record of its dropped indexes.</summary>
-    public const byte OfDroppedIndexes = 9;
+    /// <summary>The oldest format whose readers know <see cref="SystemTables.Dropped"/>.</summary>
+    public const byte OfDroppedNames = 9;
 
     /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
     public const byte OfLeaderless = 4;

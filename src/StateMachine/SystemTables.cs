@@ -70,6 +70,9 @@ public static class SystemTables
     /// <summary>The secondary indexes of each table, by the table's name. No caller can read it.</summary>
     public const string Indexes = "$indexes";
 
+    /// <summary>The names of dropped columns and indexes, which an ensure must not bring back.</summary>
+    public const string Dropped = "$dropped";
+
     /// <summary>The media type of their rows.</summary>
     public const string ContentType = "application/json";
 

@@ -16,7 +16,7 @@ public readonly struct Writable
     public bool BoundedPatches => _version >= EntryFormats.OfBoundedPatches;
     public bool Branches => _version >= EntryFormats.OfBranches;
     public bool DeviceQuotas => _version >= EntryFormats.OfDeviceQuotas;
-    public bool DroppedIndexes => _version >= EntryFormats.OfDroppedIndexes;
+    public bool DroppedNames => _version >= EntryFormats.OfDroppedNames;
     public bool EnsuredTables => _version >= EntryFormats.OfEnsuredTables;
     public bool Failovers => _version >= EntryFormats.OfFailovers;
     public bool FormerWeights => _version >= EntryFormats.OfFormerWeights;

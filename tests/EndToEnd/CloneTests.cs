@@ -88,10 +88,7 @@ public sealed class CloneTests : ClusterTests
         await RestartAsync(moving: 3, "--profile", "production");
         foreach (var node in Cluster.Nodes)
         {
-            await Eventually.HoldsAsync(
-                "it says what to do",
-                () => node.Log.Tail(int.MaxValue).Contains("--strict-addresses=false", StringComparison.Ordinal)
-            );
+            await RequireRemedyAsync(node);
         }
 
         Assert.Equal(503, (await Cluster.Nodes[0].Client.PutAsync("a", "1", ("Raft-Wait", "3s"))).Status);
@@ -112,6 +109,47 @@ public sealed class CloneTests : ClusterTests
 
             Cluster.StartAll();
         }
+    }
+
+    [Fact, Long]
+    public async Task Node_that_missed_a_move_reports_it_and_rejoins_through_join()
+    {
+        // The learner then knows only an address that nobody has.
+        await using var small = await TestCluster.StartAsync(1);
+        var voter = small.Nodes[0];
+        var learner = await small.JoinAsync(voter, "--promote", "never", "--strict-addresses");
+        await voter.KillAsync();
+        var moved = new NodeProcess(Copy(voter));
+        small.Replace(voter, moved);
+
+        moved.Start();
+
+        await RequireRemedyAsync(learner);
+        var doctor = await RaftctlRun.OfAsync(small.Nodes, "doctor", "--json");
+        Assert.Contains("may be a clone", doctor.Out, StringComparison.Ordinal);
+        var status = await RaftctlRun.OfAsync(small.Nodes, "status");
+        Assert.Contains("may be a clone", status.Error, StringComparison.Ordinal);
+
+        await learner.KillAsync();
+        var told = new NodeProcess(learner.Settings with { Join = moved.Settings.Http });
+        small.Replace(learner, told);
+        told.Start();
+        await told.ReadyAsync();
+        Assert.Equal(201, (await told.Client.PutAsync("a", "1")).Status);
+    }
+
+    private static async Task RequireRemedyAsync(NodeProcess node)
+    {
+        const string Remedy = "--strict-addresses=false";
+        await node.SaysAsync(Remedy);
+        await Eventually.HoldsAsync(
+            "/readyz says what to do",
+            async () =>
+                (await node.Client.SendAsync(HttpMethod.Get, "/readyz", body: null)).Text.Contains(
+                    Remedy,
+                    StringComparison.Ordinal
+                )
+        );
     }
 
     private static NodeSettings Copy(NodeProcess node)

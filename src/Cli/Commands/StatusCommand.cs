@@ -188,6 +188,11 @@ internal static class StatusCommand
             await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id}: {view.Status!.DiskProblem}");
         }
 
+        foreach (var view in report.Views.Where(view => !context.Json && view.Status?.AddressProblem is not null))
+        {
+            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id}: {view.Status!.AddressProblem}");
+        }
+
         foreach (var (id, backup) in report.Views.Select(view => (view.Id, view.Status?.Backup)))
         {
             if (backup?.Error is { } error)

@@ -242,6 +242,17 @@ internal static class NodeChecks
             );
         }
 
+        if (status.AddressProblem is { } unconfirmed)
+        {
+            yield return new Finding(
+                Severity.Critical,
+                "leader",
+                node.Name,
+                $"is not ready: {unconfirmed}",
+                "First make sure that the nodes with new addresses are not clones."
+            );
+        }
+
         if (status.Drained)
         {
             yield return new Finding(

@@ -224,6 +224,13 @@ public sealed class SiteCatalog
             cancellation
         );
         var shared = tables.Where(table => name != localSite && table.Sites?.Contains(name) == true).ToList();
+
+        // A node with --strict-takeover may reject the move of a home, which must not leave the removal half done.
+        foreach (var table in shared.Skip(1).Where(table => table.Home?.Values.Contains(name) == true))
+        {
+            await ChangeAsync(table.Name!, Without, force: true, onlyChecks: true, cancellation);
+        }
+
         foreach (var table in shared)
         {
             await ChangeAsync(table.Name!, Without, force: true, cancellation);
@@ -267,14 +274,23 @@ public sealed class SiteCatalog
                     : null,
             };
 
+    private Task ChangeAsync(
+        string table,
+        Func<TableDefinition, TableDefinition> change,
+        bool force,
+        CancellationToken cancellation
+    ) => ChangeAsync(table, change, force, onlyChecks: false, cancellation);
+
     /// <summary>
     /// Reads a table's definition, changes it, and writes it back. If another client has changed it in between, the
-    /// write is rejected (<c>Refused</c>), and this starts again.
+    /// write is rejected (<c>Refused</c>), and this starts again. With <c>onlyChecks</c>, the write names an outdated
+    /// revision. Nodes check the sharing before the precondition, so it throws like a real one, but changes nothing.
     /// </summary>
     private async Task ChangeAsync(
         string table,
         Func<TableDefinition, TableDefinition> change,
         bool force,
+        bool onlyChecks,
         CancellationToken cancellation
     )
     {
@@ -296,7 +312,9 @@ public sealed class SiteCatalog
                 );
             var unchanged = new WriteOptions
             {
-                When = found.Revision is { } revision ? Precondition.AtRevision(revision) : Precondition.Absent,
+                When = found.Revision is { } revision
+                    ? Precondition.AtRevision(onlyChecks ? revision - 1 : revision)
+                    : Precondition.Absent,
             };
             var changed = change(found);
             try
@@ -317,7 +335,7 @@ public sealed class SiteCatalog
                     cancellation
                 );
             }
-        } while (result is DefineResult.Refused);
+        } while (result is DefineResult.Refused && !onlyChecks);
     }
 
     private async Task PostAsync(string operation, string target, CancellationToken cancellation)

@@ -38,7 +38,7 @@ internal sealed partial class LinkWatch(PeerTable peers, TimeProvider time, ILog
         while (true)
         {
             await SharedTimer.DelayAsync(_interval, time, token);
-            BackgroundTasks.Forget("link probes", OnFailure.Log, ProbeAsync(token));
+            BackgroundTasks.Forget("round of link probes", OnFailure.Log, ProbeAsync(token));
         }
     }
 

@@ -165,6 +165,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             core.Rebuild,
             core.RollbackDetector,
             core.Reachability,
+            core.Clones,
             _links,
             core.DiskWatch,
             storage.FirstWrite,

@@ -257,7 +257,7 @@ internal sealed partial class PeerServer(
             hello.Process,
             hello.Members ?? new(isCommitted ? hello.Configuration : 0, Committed: default, Members: []),
             hello.Configuration,
-            isHandshakeOnly: hello.Channel == PeerChannel.Timing,
+            hello.Channel,
             connection.ConnectionClosed
         );
     }

@@ -69,9 +69,12 @@ internal sealed class PeerService(
         await core.KnownLeader.WaitForFirstCommitAsync(token);
         // Until it has also applied that entry, it may not know of a revocation that its predecessor acknowledged.
         var accessIndex = rows.Applied.Term < core.Persistent.LeaderTerm ? long.MaxValue : rows.AccessIndex;
-        // When a disk is low, return null for each batch. The follower then forwards the complete requests instead, and
-        // the request layer decides which writes are still allowed, and words the rejection.
-        return options.DiskSpace?.Invoke().IsLow == true || report.VotersLowOnSpace.Count > 0
+        // When a disk is low or the rows are corrupt, return null for each batch. The follower then forwards the whole
+        // requests instead, and the request layer decides which writes are still allowed, and words the rejection.
+        return
+            options.Measures.CorruptOnlyRows is not null
+            || options.DiskSpace?.Invoke().IsLow == true
+            || report.VotersLowOnSpace.Count > 0
             ? new Proposal[]?[batches.Length]
             : await ForwardedProposals.ProposeAsync(core.Proposer, batches, accessIndex, time);
     }

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus.CatchUp;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Writes;
@@ -28,6 +29,7 @@ internal sealed class StatusReport(
     Rebuild rebuild,
     RollbackDetector rollback,
     LeaderReachability reachability,
+    CloneGate clones,
     LinkWatch links,
     DiskWatch disk,
     FirstWrite firstWrite,
@@ -66,6 +68,7 @@ internal sealed class StatusReport(
                 FirstWriteTime = firstWrite.Time,
                 RebuildReason = rebuild.Reason ?? rollback.Reason,
                 LeaderUnreachable = reachability.UnreachableReason(leader?.Id),
+                AddressProblem = leader is null ? clones.AddressProblem : null,
                 DiskHealth = verdict.Health,
                 DiskProblem = verdict.Problem,
                 IsNew = rebuild.IsNew,

@@ -6,9 +6,12 @@ namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
 /// Enforces <see cref="ConsensusOptions.StrictAddresses"/>: a caller with an unknown name or address is served only if
-/// a member, asked at its known address, confirms it. So no original is the first to follow a clone, and a timeout
-/// means a rejection. Outgoing connections need no such check, because they go only to known addresses.
+/// a member at its known address confirms it, or the operator's options do. So no original is the first to follow a
+/// clone, and a timeout means a rejection. Outgoing connections go only to known addresses, and need no such check.
 /// </summary>
+/// <remarks>
+/// The caller's own log can't prove a move: clones in an isolated network can commit exactly the same entries.
+/// </remarks>
 internal sealed partial class AddressGate(
     ConsensusOptions options,
     CallerMembership members,
@@ -18,14 +21,53 @@ internal sealed partial class AddressGate(
     ILogger logger
 )
 {
-    private static readonly TimeSpan _warningInterval = TimeSpan.FromMinutes(1);
+    // Every move is unconfirmed until it is committed, which is not worth a report.
+    private static readonly TimeSpan _reportAfter = TimeSpan.FromSeconds(5);
+
+    // A rejected caller retries well within this time.
+    private static readonly TimeSpan _forgetAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _joinInterval = TimeSpan.FromSeconds(1);
 
     // The check outlives a caller that gives up, so that its next attempt finds the result.
-    private readonly ConcurrentDictionary<ProcessStamp, long> _confirmedAt = [];
-    private long _warnedAt;
+    private readonly ConcurrentDictionary<(ProcessStamp Caller, long Index, bool MayBeReplica), long> _confirmedAt = [];
+    private readonly long _startedAt = time.GetTimestamp();
+    private readonly Lock _gate = new();
+    private volatile Rejections? _rejections;
+    private Task<ConfigurationAt[]>? _joinLists;
+    private long _joinAskedAt;
+
+    /// <summary>Why the option keeps a node without a leader waiting, and the remedy; null if it does not.</summary>
+    public string? Problem
+    {
+        get
+        {
+            var isMoving =
+                options.StrictAddresses
+                && members.Find(options.Self.Id) is { } listed
+                && listed.Peer != options.Self.Peer;
+            if (isMoving && time.GetElapsedTime(_startedAt) >= _reportAfter)
+            {
+                return $"no leader has accepted this node's new address. {ExclusionMessages.AllowMove}";
+            }
+
+            return Ongoing is { IsLasting: true } ongoing ? ExclusionMessages.Unconfirmed(ongoing.Caller) : null;
+        }
+    }
+
+    private Rejections? Ongoing =>
+        _rejections is { } last
+        && last.OwnIndex == members.Settled.Index
+        && time.GetElapsedTime(last.LastAt) < _forgetAfter
+            ? last
+            : null;
 
     /// <returns>Null if the caller is served.</returns>
-    public async Task<CloneRejection?> CheckAsync(string name, ProcessStamp caller, MembersReport claim)
+    public async Task<CloneRejection?> CheckAsync(
+        string name,
+        ProcessStamp caller,
+        MembersReport claim,
+        PeerChannel channel
+    )
     {
         if (!options.StrictAddresses || caller == ProcessStamp.Unknown)
         {
@@ -38,51 +80,115 @@ internal sealed partial class AddressGate(
             _confirmedAt.TryRemove(outdated);
         }
 
-        if ((known is not null && caller.Advertises(known.Member)) || Confirms(own) || _confirmedAt.ContainsKey(caller))
+        // The clone of a member whose addition this node has missed must not pass for a read replica. Those never lead
+        // or campaign, and feed only their like.
+        var isFeeding = channel is PeerChannel.Entries or PeerChannel.Heartbeats or PeerChannel.Snapshots;
+        var actsAsMember =
+            claim.Leads
+            || channel is PeerChannel.Votes or PeerChannel.Orders
+            || (isFeeding && members.Current.Find(options.Self.Id) is not { IsReplica: true });
+        var mayBeReplica = known?.IsReplica ?? !actsAsMember;
+        var key = (caller, claim.Index, mayBeReplica);
+        if ((known is not null && caller.Advertises(known.Member)) || Confirms(own) || _confirmedAt.ContainsKey(key))
         {
             return null;
         }
 
-        var others = members.Current.Members.Where(other => !other.IsReplica && other.Id != options.Self.Id);
-        await foreach (var response in Task.WhenEach(others.Select(AskAsync)))
+        if (await IsConfirmedAsync())
         {
-            if (await response)
+            _confirmedAt[key] = own.Index;
+            return null;
+        }
+
+        RecordRejection(name, own.Index);
+        return new CloneRejection($"{name} has a new address, which no known member has confirmed yet", IsFinal: false);
+
+        async Task<bool> IsConfirmedAsync()
+        {
+            var findsLeader = own.HasLeader;
+            var listed = members.Current.Members.Where(one => !one.IsReplica).Select(one => one.Member).ToList();
+            await foreach (
+                var response in Task.WhenEach(listed.Where(one => one.Id != options.Self.Id).Select(AskAsync))
+            )
             {
-                _confirmedAt[caller] = own.Index;
-                return null;
+                // The caller itself responds if only its URL has changed. An earlier release can't be asked, and an
+                // upgrade must not stall on it.
+                var (process, report) = await response;
+                if (process == caller || process == ProcessStamp.Unknown || (report is not null && Confirms(report)))
+                {
+                    return true;
+                }
+
+                findsLeader |= report is { HasLeader: true };
             }
-        }
 
-        // The connection may have timed out by now, so nobody else would log the reason.
-        var message = ExclusionMessages.Unconfirmed(name);
-        if (_warnedAt == 0 || time.GetElapsedTime(_warnedAt) > _warningInterval)
-        {
-            _warnedAt = time.GetTimestamp();
-            LogRejection(logger, message);
-        }
+            // The options may be outdated, so they never overrule a member that has a leader. They count only
+            // for a committed change, or clones would come together through their own options.
+            if (findsLeader || claim.Index <= own.Index || !claim.Members.Contains(caller.AddressHash))
+            {
+                return false;
+            }
 
-        return new CloneRejection(message, IsFinal: false);
+            // Mere additions need no witness: this node serves the members that have committed them anyway.
+            return listed.TrueForAll(claim.Lists)
+                || options.SpecifiedAddresses.Any(caller.Advertises)
+                || Array.Exists(
+                    await ListAtJoinAsync(),
+                    list => Confirms(new(list.Index, Committed: default, MembersReport.HashesOf(list.Configuration)))
+                );
+        }
 
         // Reports leave out the read replicas, so one of those only has to agree about the other members.
         bool Confirms(MembersReport report) =>
             report.Index >= own.Index
             && (
                 report.Members.Contains(caller.AddressHash)
-                || (known is not { IsReplica: false } && report.Members.SequenceEqual(claim.Members))
+                || (mayBeReplica && report.Members.SequenceEqual(claim.Members))
             );
+    }
 
-        // The caller itself responds if only its URL has changed. An earlier release can't be asked, and an upgrade
-        // must not stall on it.
-        async Task<bool> AskAsync(ConfiguredMember other)
+    private async Task<(ProcessStamp? Process, MembersReport? Report)> AskAsync(Member member)
+    {
+        using var link = linkTo(member);
+        var report = await link.GetMembersAsync();
+        return (link.Process, report);
+    }
+
+    // A rejected leader calls again with each heartbeat, so the checks share their requests.
+    private Task<ConfigurationAt[]> ListAtJoinAsync()
+    {
+        lock (_gate)
         {
-            using var link = linkTo(other.Member);
-            var report = await link.GetMembersAsync();
-            return link.Process == caller
-                || link.Process == ProcessStamp.Unknown
-                || (report is not null && Confirms(report));
+            if (_joinLists is null || (_joinLists.IsCompleted && time.GetElapsedTime(_joinAskedAt) >= _joinInterval))
+            {
+                _joinAskedAt = time.GetTimestamp();
+                _joinLists = options.ListMembersAtJoin();
+            }
+
+            return _joinLists;
+        }
+    }
+
+    private void RecordRejection(string caller, long ownIndex)
+    {
+        lock (_gate)
+        {
+            var (before, now) = (Ongoing, time.GetTimestamp());
+            var firstAt = before?.FirstAt ?? now;
+            var isLasting = time.GetElapsedTime(firstAt, now) >= _reportAfter;
+            _rejections = new(caller, ownIndex, firstAt, now, isLasting);
+            if (isLasting && before is { IsLasting: false })
+            {
+                // The connection may have timed out by now, so nobody else would log the reason.
+                var message = ExclusionMessages.Unconfirmed(caller);
+                LogRejection(logger, message);
+            }
         }
     }
 
     [LoggerMessage(1342, LogLevel.Warning, "{Reason}")]
     private static partial void LogRejection(ILogger logger, string reason);
+
+    /// <summary>A series of rejections under one configuration of this node, and its latest caller.</summary>
+    private sealed record Rejections(string Caller, long OwnIndex, long FirstAt, long LastAt, bool IsLasting);
 }

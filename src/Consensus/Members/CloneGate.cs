@@ -29,19 +29,24 @@ internal sealed class CloneGate(
     // The caller that a probe has cleared. That holds until the link reaches another process.
     private readonly ConditionalWeakTable<PeerMember, ProcessStamp> _cleared = [];
 
+    /// <inheritdoc cref="AddressGate.Problem"/>
+    public string? AddressProblem => addresses.Problem;
+
     /// <summary>Checks a new connection: the caller's configuration, and then its process.</summary>
     /// <param name="knownIndex">The index of the newest configuration that the caller knows.</param>
-    /// <param name="isHandshakeOnly">Whether it sends no requests, as when a moved node introduces itself.</param>
     /// <returns>Null if the caller is served.</returns>
     public async ValueTask<CloneRejection?> AdmitAsync(
         string name,
         ProcessStamp caller,
         MembersReport claim,
         long knownIndex,
-        bool isHandshakeOnly,
+        PeerChannel channel,
         CancellationToken token
     )
     {
+        // Such a caller sends no requests, as when a moved node introduces itself.
+        var isHandshakeOnly = channel == PeerChannel.Timing;
+
         // Both may wait for the same unresponsive address, and a handshake has no time for that twice.
         var checking = CheckAsync(name, caller, knownIndex, isHandshakeOnly, token).AsTask();
         var verdict = await forks.JudgeAsync(claim, isStranger: peers.Find(name) is null);
@@ -49,7 +54,9 @@ internal sealed class CloneGate(
         {
             (ForkVerdict.Proven, { IsDuplicate: true } clone) => clone with { IsFinal = true },
             (not ForkVerdict.None, _) => new(ExclusionMessages.Forked(self, name), IsFinal: false),
-            (_, null) when !isHandshakeOnly => await addresses.CheckAsync(name, caller, claim).WaitAsync(token),
+            (_, null) when !isHandshakeOnly => await addresses
+                .CheckAsync(name, caller, claim, channel)
+                .WaitAsync(token),
             (_, var rejection) => rejection,
         };
     }

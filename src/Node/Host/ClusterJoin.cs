@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Membership;
@@ -277,6 +278,19 @@ internal static partial class ClusterJoin
     {
         using var client = new MembersClient(options.Security, known: static () => []);
         return CheckCluster(options, folder, await ListAllAsync(client, options.Join, CancellationToken.None));
+    }
+
+    /// <inheritdoc cref="ConsensusOptions.ListMembersAtJoin"/>
+    public static async Task<ConfigurationAt[]> ListCommittedAsync(NodeOptions options, ClusterConfiguration known)
+    {
+        using var client = new MembersClient(options.Security, () => known.Members.Select(one => one.Member));
+        var lists = await ListAllAsync(client, options.Join.Remove(options.Http), CancellationToken.None);
+        return
+        [
+            .. lists
+                .Where(list => list.Members.Committed && list.Members.Id == options.ClusterId)
+                .Select(list => list.Members.ToConfiguration()),
+        ];
     }
 
     /// <summary>One node of the right cluster suffices, because another cluster may reuse a former address.</summary>

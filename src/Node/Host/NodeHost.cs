@@ -125,6 +125,7 @@ internal sealed partial class NodeHost(
                     OnReplacement = step =>
                         BackgroundTasks.StartJob("audit of a replacement", () => RecordAsync(audit, step)),
                     ScrubInterval = options.ScrubInterval,
+                    ListMembersAtJoin = () => ClusterJoin.ListCommittedAsync(options, storage.Newest.Configuration),
                 },
                 storage,
                 logging,
@@ -434,6 +435,7 @@ internal sealed partial class NodeHost(
             Members = options.Members,
             ClusterId = options.ClusterId,
             AlternativeAddress = id => options.SpecifiedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
+            SpecifiedAddresses = options.SpecifiedAddresses,
             Protection = options.Security.Certificates,
             ElectionTimeout = options.ElectionTimeout,
             HeartbeatInterval = options.HeartbeatInterval,

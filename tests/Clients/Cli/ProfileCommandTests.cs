@@ -39,10 +39,34 @@ public sealed class ProfileCommandTests
         Assert.Equal(200, (await node.DefineAsync()).Status);
         Assert.Equal(409, await EnsureAsync("s"));
 
-        Assert.Equal(200, await EnsureAsync("n"));
-        await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
+        Assert.Equal(409, await EnsureAsync("n"));
+        for (var at = 0; at < 101; at++)
+        {
+            await node.IndexAsync($"later{at}", unique: false, "s");
+            await node.SendAsync("DELETE", $"/v1/tables/t/indexes/later{at}");
+        }
+
+        await DropAndUndoAsync();
+        Assert.Equal(409, await EnsureAsync("s"));
         await node.IndexAsync("i", unique: false, "s");
         Assert.Equal(200, await EnsureAsync("s"));
+
+        await node.SendAsync("DELETE", "/v1/tables/t/columns/u");
+        await DropAndUndoAsync();
+        Assert.Equal(409, await EnsureAsync("s"));
+
+        // What was added again on purpose is forgotten.
+        Assert.Equal(200, (await node.DefineAsync()).Status);
+        await node.SendAsync("DELETE", "/v1/tables/t");
+        Assert.Equal(201, await EnsureAsync("s"));
+
+        async Task DropAndUndoAsync()
+        {
+            var undo = $"undo --table t --to-revision {node.Store.Applied.Revision} --yes";
+            Assert.InRange((await node.SendAsync("DELETE", "/v1/tables/t")).Status, 200, 204);
+            var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
+            Assert.True(await prompt.RunAsync(undo.Split(' ')) == ExitCodes.Ok, prompt.Error);
+        }
 
         async Task<int> EnsureAsync(string indexed, string query = "")
         {

@@ -570,6 +570,34 @@ public sealed class UndoCommandTests
         Assert.Equal("k0000 k0001 k0002", await node.KeysAsync("index=i&where=n:ge:0"));
     }
 
+    [Theory, InlineData("--overwrite --no-placeholders"), InlineData("--keep-written")]
+    public Task Cycle_beyond_max_write_work_gets_no_placeholder_on_request(string options) =>
+        RejectsCycleAsync(rows: 2, maxWork: 5, $"{options} --yes");
+
+    [Theory, Long, InlineData("--no-placeholders"), InlineData("--no-placeholders --yes")]
+    public Task Long_cycle_is_rejected_on_request_also_in_the_preview(string options) =>
+        RejectsCycleAsync(rows: 501, maxWork: int.MaxValue, options);
+
+    private static async Task RejectsCycleAsync(int rows, int maxWork, string words)
+    {
+        await using var node = await TestNode.LeaderAsync(options => options with { MaxWriteWork = maxWork });
+        await node.DefineAsync();
+        await node.FillAsync("k", rows, static at => $$"""{"n":{{at}}}""");
+        var before = node.Store.Applied.Revision;
+        await node.FillAsync("k", rows, at => $$"""{"n":{{(at + 1) % rows}}}""");
+        await node.IndexAsync("i", unique: true, "n");
+        var after = node.Store.Applied.Revision;
+        var code = words.EndsWith("--yes", StringComparison.Ordinal) ? ExitCodes.Rejected : ExitCodes.Ok;
+
+        var prompt = await UndoAsync(node, before, code, $"--until-revision {after} {words}");
+
+        Assert.Contains($"{rows} rows exchange unique values", prompt.Out, StringComparison.Ordinal);
+        Assert.Equal(after, node.Store.Applied.Revision);
+        await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
+        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {after} --keep-written --yes");
+        Assert.Equal("k0000", await node.KeysAsync("where=n:eq:0"));
+    }
+
     /// <summary>A client's write that overtakes the one which the node is about to propose.</summary>
     private static async Task PatchFirstAsync(TestNode node, string key, string json)
     {

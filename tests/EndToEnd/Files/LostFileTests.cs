@@ -98,6 +98,24 @@ public sealed class LostFileTests : ClusterTests
     }
 
     [Fact, Long]
+    public async Task Leases_of_a_corrupt_store_are_renewed_and_expire()
+    {
+        var learner = await Cluster.JoinAsync(Only, "--promote", "never");
+        var lease = (await Only.Client.SendAsync(HttpMethod.Post, "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty(
+            "id"
+        );
+        Assert.Equal(201, (await Only.Client.SendAsync(HttpMethod.Put, "/v1/kv/code?ttl=8s", "1")).Status);
+
+        File.Delete(Path.Combine(Data, "store", "CURRENT"));
+
+        await Only.SaysAsync("(scrub) found");
+        await Eventually.HoldsAsync("the row expires", async () => (await Only.Client.GetAsync("code")).Status == 404);
+        Assert.Equal(200, (await Only.Client.SendAsync(HttpMethod.Put, $"/v1/leases/{lease}", body: null)).Status);
+        Assert.Equal("too-few-copies", (await Only.Client.PutAsync("a", "1")).Code);
+        Assert.Equal("too-few-copies", (await learner.Client.PutAsync("a", "1")).Code);
+    }
+
+    [Fact, Long]
     public async Task Task_that_reads_a_corrupt_row_leaves_the_only_voter_running()
     {
         await CorruptMiddleRowAsync("--scrub-interval", "off");

@@ -28,6 +28,11 @@ internal static class RecoverCommand
                 + "commas. INDEX:COUNT states how many revisions it had.",
             HelpName = "index",
         };
+        var empties = new Option<bool>("--accept-empty-tables")
+        {
+            Description =
+                "Continues even if leaderless tables that were created after a skipped entry would start empty.",
+        };
         var deadlines = BackupCommand.KeepDeadlinesOption();
         var raise = new RevisionOptions();
         var replaces = BackupCommand.ReplaceSiteOption();
@@ -48,6 +53,7 @@ internal static class RecoverCommand
             data,
             accept,
             skip,
+            empties,
             deadlines,
             raise.Raise,
             raise.Keep,
@@ -70,6 +76,7 @@ internal static class RecoverCommand
                                     ? [skip.Name, string.Join(',', entries)]
                                     : []
                             ),
+                            .. (string[])(context.Parsed.GetValue(empties) ? [empties.Name] : []),
                             .. (string[])(context.Parsed.GetValue(deadlines) ? [deadlines.Name] : []),
                             .. raise.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(replaces) ? [replaces.Name] : []),

@@ -42,6 +42,10 @@ internal static class UndoCommand
         {
             Description = "Leaves every row that was written after the end point, even if it kept the wrong values.",
         };
+        var noPlaceholders = new Option<bool>("--no-placeholders")
+        {
+            Description = "Rejects rows that would need a temporary unique value. --keep-written implies it.",
+        };
         var leased = new Option<bool>("--with-leased")
         {
             Description = "Also restores the rows that had a lease or a TTL, as permanent rows.",
@@ -85,6 +89,7 @@ internal static class UndoCommand
             columns,
             overwrite,
             keepWritten,
+            noPlaceholders,
             leased,
             indexes,
             yes,
@@ -149,6 +154,8 @@ internal static class UndoCommand
             var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes), only)
             {
                 KeepsWritten = parsed.GetValue(keepWritten),
+                // A repeated undo would take the write of a placeholder for a client's, and keep that row.
+                ForbidsPlaceholders = parsed.GetValue(noPlaceholders) || parsed.GetValue(keepWritten),
             };
             DateTimeOffset? time = Measures.TryReadMoment(parsed.GetValue<string?>(ToTime) ?? "", out var at)
                 ? at

@@ -25,6 +25,9 @@ internal sealed class UndoRun(
     /// <inheritdoc cref="UndoRules.KeepsWritten"/>
     internal bool KeepsWritten { get; init; }
 
+    /// <inheritdoc cref="UndoWriter.ForbidsPlaceholders"/>
+    internal bool ForbidsPlaceholders { get; init; }
+
     internal string Table => plan.Table!;
 
     internal Task<UndoSource> OpenAsync(RaftClusterClient cluster, long? revision = null) =>
@@ -97,6 +100,7 @@ internal sealed class UndoRun(
         )
         {
             KeepsWritten = KeepsWritten,
+            ForbidsPlaceholders = ForbidsPlaceholders,
         };
         await (writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
         if (history is not null && !writes)

@@ -43,6 +43,9 @@ internal sealed class UndoWriter(
     /// <summary>Whether a concurrent write to any column keeps a row from being reverted.</summary>
     internal bool KeepsWritten { get; init; }
 
+    /// <summary>Whether rows that can exchange their unique values only through placeholders are rejected.</summary>
+    internal bool ForbidsPlaceholders { get; init; }
+
     private ParallelOptions Concurrently =>
         new() { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation };
 
@@ -72,6 +75,18 @@ internal sealed class UndoWriter(
             }
         }
 
+        if (ForbidsPlaceholders)
+        {
+            foreach (var group in WriteOrder.Groups(_waiting.Keys.Except(FindBlocked(losers)), WaitsFor))
+            {
+                if (group.FindAll(_waiting.ContainsKey) is var cycle && NeedsPlaceholders(cycle))
+                {
+                    RejectCycle(cycle);
+                    losers.UnionWith(cycle);
+                }
+            }
+        }
+
         RejectBlocked(losers);
     }
 
@@ -84,21 +99,34 @@ internal sealed class UndoWriter(
         List<List<string>> groups = [];
         foreach (var group in WriteOrder.Groups(_waiting.Keys, WaitsFor))
         {
-            if (FitsTransaction(group))
-            {
-                groups.Add(group);
-            }
-            else
-            {
-                groups.AddRange(await BreakCyclesAsync(group));
-            }
+            groups.AddRange(NeedsPlaceholders(group) ? await BreakCyclesAsync(group) : [group]);
         }
 
         await WriteGroupsAsync(groups);
     }
 
-    private async ValueTask FindWaitsAsync(UndoStep step, UniqueClaims? claims = null) =>
-        (await _unique.FindHoldersAsync(step, claims)).ForEach(holder => _waits.Enqueue((step.Key, holder)));
+    private async ValueTask FindWaitsAsync(UndoStep step, UniqueClaims? claims = null)
+    {
+        foreach (var holder in await _unique.FindHoldersAsync(step, claims))
+        {
+            _waits.Enqueue((step.Key, holder));
+            if (ForbidsPlaceholders)
+            {
+                // A preview needs the sizes of the waiting rows.
+                _waiting[step.Key] = step;
+            }
+        }
+    }
+
+    private bool NeedsPlaceholders(List<string> group) => group.Count > 1 && !FitsTransaction(group);
+
+    private void RejectCycle(List<string> group)
+    {
+        var reason =
+            $"{group.Count} rows exchange unique values, and do not fit in one transaction: stop the table's writers, "
+            + "and drop its unique indexes until the undo is done";
+        group.ForEach(key => Reject(key, reason));
+    }
 
     /// <summary>The rejected rows, those whose value stays with another row, and all that wait for either.</summary>
     private HashSet<string> FindBlocked(HashSet<string> rejected) =>
@@ -125,9 +153,15 @@ internal sealed class UndoWriter(
     }
 
     /// <summary>Gives placeholders to the rows that an earlier row of their group waits for.</summary>
-    /// <returns>A group for each row.</returns>
+    /// <returns>A group for each row; none if the rows are rejected instead.</returns>
     private async Task<List<List<string>>> BreakCyclesAsync(List<string> group)
     {
+        if (ForbidsPlaceholders)
+        {
+            RejectCycle(group);
+            return [];
+        }
+
         await context.Terminal.Error.WriteLineAsync(
             $"raftctl: warning: {group.Count} rows exchange unique values, and do not fit in one transaction. Some get "
                 + "a temporary value. If this command is interrupted, run it again."

@@ -11,7 +11,7 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
 {
     private bool _recordsDrop;
 
-    /// <summary>A drop must pass on a low disk, even if it stores the table's definition again.</summary>
+    /// <summary>A drop must pass on a low disk, even if it stores a record.</summary>
     public override bool FreesHistory => _recordsDrop;
 
     public override Plan Prepare(RequestContext request)
@@ -23,43 +23,27 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
             return Plan.Reject(TableChecks.Absent(define.Table));
         }
 
-        var recordedDrop = EncodeRecordedDrop(request.Node, rows);
-        _recordsDrop = recordedDrop is not null;
+        var key = ProtectedDrops.KeyOfIndex(define.Table, define.Name);
+        _recordsDrop = IsProtectedDrop(request.Node, rows);
+        Operation[] record =
+            _recordsDrop ? [ProtectedDrops.Record(key)]
+            : !define.Columns.IsEmpty && ProtectedDrops.IsRecorded(rows, key) ? [ProtectedDrops.Forget(key)]
+            : [];
         return
             !define.Columns.IsEmpty
             && IndexChecks.CheckNew(definition?.Value ?? "{}"u8.ToArray(), define, out _) is { } problem
             ? Plan.Reject(problem)
-            : Plan.Propose(recordedDrop ?? EntryCodec.EncodeTransaction(Transaction.Of(define)));
+            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of([define, .. record])));
     }
 
-    /// <summary>Encodes a drop with the record that keeps an ensure from undoing it; null if it needs none.</summary>
-    private byte[]? EncodeRecordedDrop(NodeServices node, IRowReader rows)
-    {
-        var revision = rows.Position.Revision;
-        if (
-            !(
-                define.Columns.IsEmpty
-                && node.Options.ProtectColumns
-                && Writable.At(node.Consensus.StateVersion).DroppedIndexes
-            )
-            || TableIndex.Of(rows, define.Table, revision).FirstOrDefault(each => each.Name == define.Name)
-                is not { State: not IndexState.Failed } index
-        )
-        {
-            return null;
-        }
-
-        var table = node.Definitions.FindWithQuota(rows, define.Table, revision)!;
-        var stored = DefinitionWriter.Stored(ProtectedDrops.RecordIndex(table.Definition, index));
-        var put = new Operation.Put(
-            SystemTables.Tables,
-            Encoding.UTF8.GetBytes(table.Name),
-            stored,
-            SystemTables.ContentType
-        );
-        var drop = new Transaction([new(table.Name, table.Revision)], If: [], Then: [define, put], Else: []);
-        return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfDroppedIndexes, drop);
-    }
+    // An index whose build has failed was never in use, and dropping it is a way to try again.
+    private bool IsProtectedDrop(NodeServices node, IRowReader rows) =>
+        define.Columns.IsEmpty
+        && node.Options.ProtectColumns
+        && Writable.At(node.Consensus.StateVersion).DroppedNames
+        && TableIndex
+            .Of(rows, define.Table, rows.Position.Revision)
+            .Any(index => index.Name == define.Name && index.State != IndexState.Failed);
 
     /// <summary>
     /// Builds the response. It shows the index's current state, because the build continues in the background.

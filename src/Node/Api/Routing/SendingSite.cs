@@ -8,4 +8,5 @@ namespace RaftCluster.Node.Api;
 /// the request.
 /// </param>
 /// <param name="Claim">Its newest position, for <c>SiteClaims</c>; the default if it has sent none.</param>
-internal sealed record SendingSite(string Site, Hash128? Hash, TimelinePosition Claim);
+/// <param name="Run">An id that outlasts its elections, but not its restart; null if it has sent none.</param>
+internal sealed record SendingSite(string Site, Hash128? Hash, TimelinePosition Claim, ulong? Run);

@@ -21,7 +21,7 @@ internal sealed class EnsurePlan
         _existing = node.Definitions.Find(rows, wanted.Name, Revision);
         Union = wanted.UnionWith(_existing, mayChange);
         Rejection = Union.Conflict is { } conflict ? TablePut.TableConflict(conflict) : CompareIndexes(rows, mayChange);
-        Rejection ??= node.Options.ProtectColumns && _existing is not null ? RejectDropped(_existing.Definition) : null;
+        Rejection ??= node.Options.ProtectColumns ? RejectDropped(rows) : null;
     }
 
     public long Revision { get; }
@@ -57,12 +57,15 @@ internal sealed class EnsurePlan
     private static Problem Conflict(string index, string detail) =>
         new(ProblemCode.TableConflict, $"the index '{index}' {detail}", "indexes") { Index = index };
 
-    private Problem? RejectDropped(TableDefinition table) =>
-        MissingIndexes.Find(index => index.IsNew && ProtectedDrops.WasDropped(table, index.Define)) is { } dropped
+    private Problem? RejectDropped(IRowReader rows) =>
+        MissingIndexes.Find(index =>
+            ProtectedDrops.IsRecorded(rows, ProtectedDrops.KeyOfIndex(_wanted.Name, index.Define.Name))
+        )
+            is { } dropped
             ? Conflict(
                 dropped.Define.Name,
                 "was dropped, and --protect-columns keeps ensure from bringing it back: remove it from the request, "
-                    + "or create it with 'raftctl index create'"
+                    + "give it another name, or create it with 'raftctl index create'"
             )
             : null;
 

@@ -100,7 +100,8 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         }
 
         // Holding the writes would give the definition another version, which callers who share a table don't expect.
-        // So only --protect-columns keeps a concurrent write from slipping past a check of sums.
+        // So only --protect-columns keeps a concurrent write from slipping past a check of sums. Otherwise
+        // WarnOfLateRows reports it.
         var onlyLimitsSums = checks.All(static check => check.Error is null || check.OnlyLimitsSum);
         if (_patched is null && onlyLimitsSums && !request.Node.Options.ProtectColumns)
         {
@@ -127,6 +128,32 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             ?? await PassAsync(patches: true, deadline)
             ?? await HoldWritesAsync(deadline)
             ?? await PassAsync(patches: true, deadline);
+    }
+
+    /// <summary>Finds the numbers that no sum can have, among the rows that were written after the last pass.</summary>
+    /// <param name="revision">The revision of the new definition.</param>
+    public List<string> WarnOfLateRows(long revision)
+    {
+        var sums = checks.Where(static check => check.OnlyLimitsSum).ToList();
+        if (sums.Count == 0 || revision <= _checkedRevision + 1)
+        {
+            return [];
+        }
+
+        using var rows = request.ReadRows();
+        var at = Math.Max(revision - 1, rows.OldestRevision);
+        return
+        [
+            .. ChangedRows(rows, at)
+                .OfType<Row>()
+                .Where(row => sums.Exists(check => !check.Fits(row.Value, out _)))
+                .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
+                .Distinct()
+                .Select(key =>
+                    $"the row '{key}' has just got a number with more than 1,000 digits, which a sum counts as 0: "
+                    + $"read it at revision {at}, and write a number that fits"
+                ),
+        ];
     }
 
     /// <summary>Releases the table's writes, and lets the next check run.</summary>
@@ -169,7 +196,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         try
         {
             using var rows = request.ReadRows();
-            foreach (var row in ChangedRows(rows))
+            foreach (var row in ChangedRows(rows, rows.Position.Revision))
             {
                 if (pace.ShouldYield)
                 {
@@ -234,11 +261,9 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     /// The rows that were written after <c>_checkedRevision</c>; all rows if the change log does not reach back that
     /// far. It yields null for a delete or for another table's change, so that the caller can pause among those too.
     /// </summary>
-    private IEnumerable<Row?> ChangedRows(IRowReader rows)
+    private IEnumerable<Row?> ChangedRows(IRowReader rows, long at)
     {
-        return _checkedRevision <= rows.OldestRevision
-            ? rows.Range(table.Name, KeyRange.All, rows.Position.Revision)
-            : FromChangeLog();
+        return _checkedRevision <= rows.OldestRevision ? rows.Range(table.Name, KeyRange.All, at) : FromChangeLog();
 
         IEnumerable<Row?> FromChangeLog()
         {
@@ -249,7 +274,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                 while (changes.NextChange())
                 {
                     yield return changes.Table.SequenceEqual(_name) && changes.Kind != ChangeOperation.Clear
-                        ? rows.Get(table.Name, changes.Key, rows.Position.Revision)
+                        ? rows.Get(table.Name, changes.Key, at)
                         : null;
                 }
             }

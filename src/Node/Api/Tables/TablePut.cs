@@ -147,6 +147,11 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
                 var failure = _check is null ? null : await _check.RunAsync(deadline);
                 Erased.UnionWith(_check?.Erased ?? []);
                 decision = failure ?? await base.DecideAsync(request, key, deadline);
+                if (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done })
+                {
+                    var late = _check?.WarnOfLateRows(done.Revision) ?? [];
+                    _notes = _notes with { Warnings = _notes.Warnings.AddRange(late) };
+                }
             }
             finally
             {
@@ -191,6 +196,16 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(unspecified);
         }
 
+        var protects = request.Node.Options.ProtectColumns;
+        if (
+            Ensures
+            && protects
+            && ProtectedDrops.CheckEnsure(rows, table, existing?.Definition, specified.Definition) is { } returning
+        )
+        {
+            return Plan.Reject(TableConflict(returning));
+        }
+
         if (
             MergeWithExisting(request, existing, out var requested, out var definition, out var checks) is
             { } mergeError
@@ -226,7 +241,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         definition = definition with
         {
             IsEnsured = Ensures || existing is { Definition.IsEnsured: true },
-            DroppedIndexes = existing?.Definition.DroppedIndexes ?? [],
             FormerColumns = keepsRecords
                 ? FormerColumn.After(existing?.Definition, definition, NamedColumn, Erases)
                 : [],
@@ -255,6 +269,13 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         {
             _neededCheck = new RowCheck(request, existing!, checks) { MayErase = !Ensures };
             return Plan.Reject(RowCheck.Outdated);
+        }
+
+        var records = protects && Writable.At(request.Node.Consensus.StateVersion).DroppedNames;
+        further = [.. further, .. ProtectedDrops.TrackColumns(rows, table, existing?.Definition, definition, records)];
+        if (further.Length + 2 > Transaction.MaximumOperations)
+        {
+            return Plan.Reject(TableConflict(new("columns", "changes too many columns at once: use two requests")));
         }
 
         // If the caller's precondition fails, Else reads the definition's row, so that the error can name its revision.
@@ -319,13 +340,12 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         var before = existing.Definition;
         var emptyColumn = NamedColumn is { } name && FormerColumn.StartsEmpty(before, name, Erases) ? name : null;
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
-        if (request.Node.Options.ProtectColumns)
+        if (
+            request.Node.Options.ProtectColumns
+            && ProtectedDrops.CheckFormats(before, requested, emptyColumn) is { } unsafeReturn
+        )
         {
-            var returning = Ensures ? ProtectedDrops.CheckEnsure(before, requested) : null;
-            if ((returning ?? ProtectedDrops.CheckFormats(before, requested, emptyColumn)) is { } unsafeReturn)
-            {
-                return unsafeReturn;
-            }
+            return unsafeReturn;
         }
 
         if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)

@@ -24,7 +24,11 @@ internal sealed class ChangeFilter
     /// <summary>
     /// The system tables that only administrators may follow. A reader gets them only by naming them.
     /// </summary>
-    private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers, SystemTables.Revoked);
+    private static readonly byte[][] _ofAdministrators = NamesOf(
+        SystemTables.Issuers,
+        SystemTables.Revoked,
+        SystemTables.Dropped
+    );
 
     private readonly byte _wantedOperationBits;
 

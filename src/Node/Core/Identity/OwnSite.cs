@@ -54,6 +54,15 @@ internal sealed record OwnSite(
     /// </summary>
     public ulong? UsualOrigin { get; init; }
 
+    /// <summary>
+    /// A random id that each leader takes over from its predecessor, if it has seen that one alive. So it outlasts
+    /// elections, but a copy of the disks draws another one. Only <c>--strict-homes</c> sets it.
+    /// </summary>
+    public ulong? Run { get; init; }
+
+    /// <summary>The term of the last leader that has drawn <see cref="Run"/>, or taken it over.</summary>
+    public long? RunTerm { get; init; }
+
     /// <summary>Its revision when it left its usual origin; null while it uses that.</summary>
     public long? SpareSince { get; init; }
 
@@ -124,6 +133,8 @@ internal sealed record OwnSite(
                 Origin = null,
                 UsualOrigin = null,
                 SpareSince = null,
+                Run = null,
+                RunTerm = null,
             };
     }
 

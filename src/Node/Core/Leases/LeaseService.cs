@@ -222,6 +222,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             // Loading reads all leases, so it runs on the thread pool.
             await Task.Run(() => ServeAsync(tenure), CancellationToken.None);
         }
+        catch (StorageException failed)
+        {
+            // Even the only voter exits, because it would go on serving rows and locks that have expired.
+            _fail(failed);
+        }
         finally
         {
             // After a failure this ends the tenure's other loops.

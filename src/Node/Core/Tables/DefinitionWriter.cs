@@ -63,17 +63,6 @@ internal static class DefinitionWriter
             Write(json, definition.FormerColumns);
         }
 
-        if (form == Form.Stored && !definition.DroppedIndexes.IsEmpty)
-        {
-            json.WriteStartArray(StoredDefinition.DroppedIndexes);
-            foreach (var index in definition.DroppedIndexes)
-            {
-                json.WriteStringValue(index);
-            }
-
-            json.WriteEndArray();
-        }
-
         json.WriteString("key", definition.Key == TableKey.Revision ? "revision" : "given");
         if (definition.MaxRows is { } rows)
         {

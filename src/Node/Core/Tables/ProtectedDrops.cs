@@ -1,30 +1,50 @@
+using System.Text;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
 /// The rules of <c>--protect-columns</c> for dropped columns and indexes: none comes back by accident, or with a
-/// format that hides its values.
+/// format that hides its values. The records in <see cref="SystemTables.Dropped"/> outlive their table, because an undo
+/// may create it again.
 /// </summary>
 internal static class ProtectedDrops
 {
-    private const int MaxIndexes = 100;
+    public static byte[] KeyOfIndex(string table, string name) => Encoding.UTF8.GetBytes($"{table}:index:{name}");
 
-    public static TableDefinition RecordIndex(TableDefinition table, TableIndex dropped)
-    {
-        var text = TextOf(dropped.Name, dropped.IsUnique, dropped.Columns.Select(static column => column.Name));
-        return table with { DroppedIndexes = [.. table.DroppedIndexes.Prepend(text).Distinct().Take(MaxIndexes)] };
-    }
+    public static bool IsRecorded(IRowReader rows, byte[] key) =>
+        rows.Get(SystemTables.Dropped, key, rows.Position.Revision) is not null;
 
-    /// <summary>Only the same definition counts, because a drop is also the first step of changing an index.</summary>
-    public static bool WasDropped(TableDefinition table, Operation.DefineIndex index) =>
-        table.DroppedIndexes.Contains(TextOf(index.Name, index.IsUnique, index.Columns));
+    public static Operation Record(byte[] key) =>
+        new Operation.Put(SystemTables.Dropped, key, "{}"u8.ToArray(), SystemTables.ContentType);
+
+    public static Operation Forget(byte[] key) => new Operation.Delete(SystemTables.Dropped, key);
+
+    /// <summary>Forgets the drops of the columns that a new definition adds, and may record those it loses.</summary>
+    public static IEnumerable<Operation> TrackColumns(
+        IRowReader rows,
+        string table,
+        TableDefinition? before,
+        TableDefinition after,
+        bool records
+    ) =>
+        OnlyIn(after, before)
+            .Select(name => KeyOfColumn(table, name))
+            .Where(key => IsRecorded(rows, key))
+            .Select(Forget)
+            .Concat(records ? OnlyIn(before, after).Select(name => Record(KeyOfColumn(table, name))) : []);
 
     /// <summary>Rejects an ensure that brings back a column. Omitting one took If-Match, so that counts too.</summary>
-    public static ValidationError? CheckEnsure(TableDefinition before, TableDefinition after) =>
-        HiddenColumns.Missing(after, before).Find(name => before.FindFormer(name) is not null) is { } dropped
+    public static ValidationError? CheckEnsure(
+        IRowReader rows,
+        string table,
+        TableDefinition? before,
+        TableDefinition after
+    ) =>
+        OnlyIn(after, before)
+            .FirstOrDefault(name => before?.FindFormer(name) is not null || IsRecorded(rows, KeyOfColumn(table, name)))
+            is { } dropped
             ? new(
                 JsonPaths.Member("", dropped),
                 "was dropped, and --protect-columns keeps ensure from bringing it back: remove it from the request, "
@@ -51,7 +71,11 @@ internal static class ProtectedDrops
             )
             : null;
 
-    // No name contains a colon.
-    private static string TextOf(string name, bool isUnique, IEnumerable<string> columns) =>
-        $"{name}:{(isUnique ? "unique" : "")}:{string.Join(':', columns)}";
+    private static byte[] KeyOfColumn(string table, string name) => Encoding.UTF8.GetBytes($"{table}:column:{name}");
+
+    private static IEnumerable<string> OnlyIn(TableDefinition? one, TableDefinition? other) =>
+        NamesOf(one).Except(NamesOf(other));
+
+    private static IEnumerable<string> NamesOf(TableDefinition? table) =>
+        table is { IsFree: false } ? table.Columns.Select(static column => column.Name) : [];
 }

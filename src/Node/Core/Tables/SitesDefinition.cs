@@ -22,7 +22,16 @@ namespace RaftCluster.Node.Core.Tables;
 /// Whether this site must catch up with all others, as after a restore, before it writes the rows whose home (only
 /// writer) it is.
 /// </param>
-internal readonly record struct TableSharing(long Edition, long Since, ulong Base, bool IsHeld = false);
+internal readonly record struct TableSharing(long Edition, long Since, ulong Base, bool IsHeld = false)
+{
+    /// <summary>Null unless this site made the definition's last change, and did so during a failover.</summary>
+    public FailoverChange? OwnChange { get; init; }
+}
+
+/// <summary>A change of a definition that another site may have changed too, as its owner.</summary>
+/// <param name="Turn">The turn of the newest failover in which this site took part then.</param>
+/// <param name="SiteId">This site's id then.</param>
+internal sealed record FailoverChange(long Turn, ulong SiteId);
 
 /// <summary>Records that this cluster has stopped sharing a table.</summary>
 /// <param name="Time">When it ended, in microseconds since 1970.</param>
@@ -194,6 +203,12 @@ internal static class SitesDefinition
                 json.WriteBoolean("held", true);
             }
 
+            if (definition.Sharing.OwnChange is { } change)
+            {
+                json.WriteNumber("turn", change.Turn);
+                json.WriteString("author", change.SiteId.ToString("x16", CultureInfo.InvariantCulture));
+            }
+
             json.WriteEndObject();
         }
     }
@@ -203,14 +218,22 @@ internal static class SitesDefinition
             ? new TableSharing(
                 sharing.GetProperty("edition").GetInt64(),
                 sharing.GetProperty("since").GetInt64(),
-                ulong.Parse(
-                    sharing.GetProperty("base").GetString()!,
-                    NumberStyles.AllowHexSpecifier,
-                    CultureInfo.InvariantCulture
-                ),
+                ReadId(sharing, "base"),
                 sharing.TryGetProperty("held", out _)
             )
+            {
+                OwnChange = sharing.TryGetProperty("turn", out var turn)
+                    ? new FailoverChange(turn.GetInt64(), ReadId(sharing, "author"))
+                    : null,
+            }
             : default;
+
+    private static ulong ReadId(JsonElement sharing, string name) =>
+        ulong.Parse(
+            sharing.GetProperty(name).GetString()!,
+            NumberStyles.AllowHexSpecifier,
+            CultureInfo.InvariantCulture
+        );
 
     /// <summary>Reads the member <c>unshared</c>, which only a stored definition has.</summary>
     public static SharingEnd? StoredEnd(JsonElement definition) =>

@@ -19,7 +19,6 @@ internal static class StoredDefinition
     public const string Changed = "changedDefaults";
 
     public const string Former = "formerColumns";
-    public const string DroppedIndexes = "droppedIndexes";
     public const string Ensured = "ensured";
 
     public static TableDefinition Read(ReadOnlyMemory<byte> stored)
@@ -47,9 +46,6 @@ internal static class StoredDefinition
                 : [],
             FormerColumns = root.TryGetProperty(Former, out var former)
                 ? [.. former.EnumerateArray().Select(ReadFormer)]
-                : [],
-            DroppedIndexes = root.TryGetProperty(DroppedIndexes, out var dropped)
-                ? [.. dropped.EnumerateArray().Select(static index => index.GetString()!)]
                 : [],
             IsEnsured = root.TryGetProperty(Ensured, out _),
         };

@@ -81,9 +81,6 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
 
     public ImmutableArray<FormerColumn> FormerColumns { get; init; } = [];
 
-    /// <summary>The indexes that were dropped under <c>--protect-columns</c>, newest first.</summary>
-    public ImmutableArray<string> DroppedIndexes { get; init; } = [];
-
     /// <summary>Whether it was ensured in this cluster, so that no whole definition narrows it by accident.</summary>
     public bool IsEnsured { get; init; }
 

@@ -46,6 +46,7 @@ internal static class ClusterView
             HttpCodes.Text(status.Role),
             LeaderBody.Of(status.Leader),
             status.LeaderUnreachable ?? (status.Leader is null ? null : api.Health.WhyNotForward(status.Leader.Id)),
+            status.AddressProblem,
             status.Term,
             status.FirstIndex,
             status.LastIndex,

@@ -208,20 +208,23 @@ internal sealed class RequestOptions : CallerOptions
 
     /// <summary>
     /// Parses the header with which another cluster (site) forwards a write of rows that only this one may write. Its
-    /// form is <c>SITE [HASH] [POSITION]</c>. The hash is that of the client's original request. The position (claim)
-    /// is the sender's newest revision, which tells it from a cluster that runs on a copy of its disks.
+    /// form is <c>SITE [HASH] [POSITION] [RUN]</c>. The hash is that of the client's original request. The position
+    /// (claim) and the run tell the sender from a cluster that runs on a copy of its disks.
     /// </summary>
     private Problem? SetSendingSite(string name, string value)
     {
         var words = value.Split(' ');
+        var run = words.Length > 1 ? SiteIds.Read(words[^1]) : null;
+        words = run is null ? words : words[..^1];
         var claim = SiteIds.ReadClaim(words[^1]);
         From = (claim is null ? words : words[..^1]) switch
         {
-            [var site] => new SendingSite(site, Hash: null, claim ?? default),
+            [var site] => new SendingSite(site, Hash: null, claim ?? default, run),
             [var site, { Length: 32 } hash] when hash.All(char.IsAsciiHexDigit) => new SendingSite(
                 site,
                 StateMachine.Hash128.Read(Convert.FromHexString(hash)),
-                claim ?? default
+                claim ?? default,
+                run
             ),
             _ => null,
         };

@@ -142,7 +142,7 @@ internal sealed class Health(
             { Leader: { } leader } => status.LeaderUnreachable ?? WhyNotForward(leader.Id),
             _ when consensus.Withdrawn.IsCancellationRequested =>
                 "this node follows no leader while its disk is stalled",
-            _ => "no leader is known",
+            _ => status.AddressProblem ?? "no leader is known",
         };
 
     private static string? WhyNotRebuilt(ConsensusStatus status)

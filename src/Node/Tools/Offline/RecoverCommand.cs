@@ -15,12 +15,14 @@ internal static class RecoverCommand
     public const string Skip = "--skip-entry";
 
     private const string Accept = "--i-accept-data-loss";
+    private const string AcceptEmpty = "--accept-empty-tables";
 
     public const string Help = """
         raftcluster-node recover: turns a surviving data directory into a one-member cluster after permanent quorum loss
 
         Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss] [--keep-deadlines]
-                   [--skip-entry N[,N …]] [--raise-revision | --keep-revision] [--replace-site] [--json]
+                   [--skip-entry N[,N …]] [--accept-empty-tables] [--raise-revision | --keep-revision]
+                   [--replace-site] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data directory holds, and changes nothing.
         With it, the directory with the newest log becomes the only member of a new cluster, in the next epoch.
@@ -28,6 +30,7 @@ internal static class RecoverCommand
         Where that directory is corrupt, entries and rows come from the others, and from what a rebuild quarantined.
         --skip-entry leaves out a log entry that no node can apply, and keeps all others. A node logs it as it exits.
         Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
+        --accept-empty-tables continues even if leaderless tables that were created after that entry would start empty.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         --keep-deadlines lets rows and leases expire at their original times, instead of restarting each ttl.
@@ -43,6 +46,7 @@ internal static class RecoverCommand
             switches:
             [
                 Accept,
+                AcceptEmpty,
                 "--json",
                 SiteReplacement.Option,
                 RevisionRaise.Raise,
@@ -150,6 +154,11 @@ internal static class RecoverCommand
             }
         }
 
+        if (acceptsDataLoss && recovery.Trial is { LosesLeaderlessRows: true } trial && !arguments.Has(AcceptEmpty))
+        {
+            rejection = DescribeEmptied(trial);
+        }
+
         if (rejection is not null)
         {
             WriteJsonIfRequested(output, asJson, recovery, done: false);
@@ -218,13 +227,21 @@ internal static class RecoverCommand
             }
         }
 
-        foreach (var table in trial.EmptiedTables)
+        if (trial.EmptiedTables.Count > 0)
         {
-            yield return $"the leaderless table {table} will be empty, because the revision that created it may have "
-                + $"shifted. To try another number of revisions, use {Skip} ENTRY:COUNT. Otherwise each node saves "
-                + "the table's rows in a file leaderless.lost-*.json, which 'raftctl import' writes back";
+            yield return DescribeEmptied(trial);
         }
     }
+
+    private static string DescribeEmptied(RecoveryTrial trial) =>
+        "these leaderless tables would start empty, because the revisions that created them may have shifted: "
+        + $"{string.Join(", ", trial.EmptiedTables)}. "
+        + (
+            trial.LosesLeaderlessRows
+                ? $"To try another number of revisions, use {Skip} ENTRY:COUNT. With {AcceptEmpty}, each node saves "
+                    + "their rows in files leaderless.lost-*.json, which 'raftctl import' writes back"
+                : "None of these directories has rows of them"
+        );
 
     /// <summary>Prints the result of a recovery, and what the operator must do next.</summary>
     private static void PrintDone(TextWriter output, Recovery recovery, NodeIdentity identity)

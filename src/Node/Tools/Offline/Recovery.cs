@@ -215,6 +215,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             var newIdentity = RewriteIdentity(chosen, now);
             if (newRows is not null)
             {
+                if (trial.EmptiedTables.Count > 0)
+                {
+                    // After the switch, a repeated recovery can no longer see that revisions have shifted.
+                    Ancestry.Load(chosen.Path)!.ForkedAt(trial.Fork).Save(chosen.Path);
+                }
+
                 SwitchToRowsAsync(chosen, newRows, newIdentity).GetAwaiter().GetResult();
             }
 

@@ -58,6 +58,13 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     /// <summary>The leaderless tables created after <see cref="Fork"/>, whose replicas are not used.</summary>
     public List<string> EmptiedTables { get; private set; } = [];
 
+    /// <summary>Whether those tables may have had rows. They had none if no node got past a skipped entry.</summary>
+    public bool LosesLeaderlessRows =>
+        EmptiedTables.Count > 0
+        && sources.Exists(folder =>
+            folder.AppliedIndex >= skips.Min() || new ServedTables(folder.Path).After(Fork).Count > 0
+        );
+
     public bool HasEtcdClients { get; private set; }
 
     /// <summary>The changes of tokens, roles and issuers that a node has applied, and that are in no log.</summary>

@@ -149,9 +149,10 @@ public sealed class ForkTests
     }
 
     [Theory, Long]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Strict_node_follows_a_move_only_if_a_known_member_confirms_it(bool reachesWitness)
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task Strict_node_follows_a_move_only_if_it_is_confirmed(bool reachesWitness, bool isSpecified)
     {
         await using var cluster = await TestCluster.StartAsync(3);
         await using var fork = TestCluster.Make(0);
@@ -162,7 +163,13 @@ public sealed class ForkTests
 
         await cluster.StartAsync(
             "n2",
-            with: options => options with { StrictAddresses = true, Route = Without(reachesWitness ? "n1" : "n3") }
+            with: options =>
+                options with
+                {
+                    StrictAddresses = true,
+                    SpecifiedAddresses = isSpecified ? fork.Members : cluster.Members,
+                    Route = Without(reachesWitness ? "n1" : "n3"),
+                }
         );
 
         var link = fork["n1"].Core.Peers.Find("n2")!.Link!;
@@ -171,15 +178,45 @@ public sealed class ForkTests
             async () =>
             {
                 var failure = await Record.ExceptionAsync(() => link.ConfirmAsync(Cancellation).AsTask());
-                return reachesWitness
+                return reachesWitness || isSpecified
                     ? failure is null
-                    : failure?.Message.Contains("may be a clone", StringComparison.Ordinal) == true;
+                    : failure is not null && cluster["n2"].Status.AddressProblem is not null;
             }
         );
-        Assert.True(reachesWitness || cluster["n2"].Core.Callers.Find("n1") == cluster.Members[0]);
+        Assert.True(reachesWitness || isSpecified || cluster["n2"].Core.Callers.Find("n1") == cluster.Members[0]);
 
         // Nothing listens at the former address of n1.
         Func<Member, PeerAddress> Without(string id) => to => to.Id == id ? cluster.Members[0].Peer : to.Peer;
+    }
+
+    [Fact, Long]
+    public async Task Strict_node_forms_a_majority_with_voters_added_while_it_was_down()
+    {
+        await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
+        await PutAsync(cluster, Durability.All);
+        await cluster.StopAsync("n3");
+        await cluster.JoinAsync("n4", Promotion.Auto, Cancellation);
+        await cluster.JoinAsync("n5", Promotion.Auto, Cancellation);
+        await Eventually.HoldsAsync(
+            "both vote",
+            () => cluster.Nodes.All(node => node.Core.Callers.Committed.Configuration.Voters.Count() == 5)
+        );
+        await cluster.StopAsync("n1");
+        await cluster.StopAsync("n2");
+
+        await cluster.StartAsync("n3");
+
+        await cluster["n3"].WaitForAppliedAsync((await PutAsync(cluster, Durability.Quorum)).Index, Cancellation);
+        Assert.NotNull(cluster["n3"].Core.Callers.Find("n5"));
+
+        // An unlisted caller that agrees about the members may only act as a read replica.
+        var (core, unlisted) = (cluster["n3"].Core, ProcessStamp.Draw(TestCluster.NewMember("n6")));
+        var claim = core.Forks.Own with { Leads = false };
+        foreach (var channel in (PeerChannel[])[PeerChannel.Questions, PeerChannel.Entries, PeerChannel.Votes])
+        {
+            var rejection = await core.Clones.AdmitAsync("n6", unlisted, claim, claim.Index, channel, Cancellation);
+            Assert.Equal(channel == PeerChannel.Questions, rejection is null);
+        }
     }
 
     private static async Task ForkAsync(TestCluster cluster, TestCluster fork, bool isRemoved)

@@ -108,7 +108,7 @@ internal sealed partial class CoreCluster
             {
                 var clone = ProcessStamp.Draw(_members[Spare] with { Id = name });
                 var gate = _nodes[voters[1]]!.Core.Clones;
-                var rejection = await gate.AdmitAsync(name, clone, claim, claim.Index, isHandshakeOnly: false, default);
+                var rejection = await gate.AdmitAsync(name, clone, claim, claim.Index, PeerChannel.Entries, default);
                 if (rejection?.IsFinal == isFinal)
                 {
                     return;

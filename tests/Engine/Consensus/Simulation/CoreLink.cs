@@ -115,7 +115,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
             caller.Claim.Process,
             caller.Forks.Own,
             caller.Callers.NewestIndex,
-            isHandshakeOnly,
+            isHandshakeOnly ? PeerChannel.Timing : PeerChannel.Entries,
             CancellationToken.None
         );
         if (rejection is { IsFinal: true })

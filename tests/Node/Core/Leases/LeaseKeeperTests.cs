@@ -34,6 +34,24 @@ public sealed partial class LeaseKeeperTests
     }
 
     [Fact]
+    public async Task Corruption_that_prevents_expiry_stops_even_the_only_voter()
+    {
+        using var tasks = new TestTasks();
+        tasks.Owner.TryContain = _ => true;
+        await using var leader = await Leader.StartAsync();
+        var corrupt = new StorageException("rows", StorageFault.Corrupt, "a block is corrupt");
+        var failed = new TaskCompletionSource<StorageException>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var leases = new LeaseService(leader.Consensus, leader.Store, leader.Time, failed.SetResult)
+        {
+            WaitForSiteId = _ => Task.FromException(corrupt),
+        };
+
+        leases.Start();
+
+        Assert.Same(corrupt, await failed.Task.WaitAsync(Cancellation));
+    }
+
+    [Fact]
     public async Task Lease_beyond_the_budget_runs_out_in_steps_and_spares_a_row_that_left()
     {
         await using var leader = await Leader.StartAsync();

@@ -59,6 +59,25 @@ public sealed class DiskCopyTests
         await UntilAsync(async () => (await copy.SendAsync("PUT", Ada, Value)).Status is 200 or 201);
     }
 
+    [Fact, Long]
+    public async Task Unreachable_site_writes_after_an_election_but_its_copy_does_not()
+    {
+        await using var eu = await StartOnAsync("eu", [], static options => options with { StrictTakeover = true });
+        await using var us = await StartOnAsync("us", [], Strict);
+        await us.WhenRowsAsync("the site has a run", () => OwnOf(us)?.Run is not null);
+        await ShareHomeAsync("eu", eu, us);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu));
+
+        us.Consensus.Lead();
+        await us.WhenRowsAsync("the new leader has written", () => OwnOf(us).RunTerm == us.Consensus.LedTerm);
+
+        await us.SetAsync("bob", Value);
+        await using var copy = await StartOnAsync("us", us.Consensus.CopyLog(), Strict);
+        await copy.WriteAsync("PUT", "/v1/kv/started", "1");
+        var rejected = await copy.SendAsync("PUT", Ada, Value);
+        Assert.Equal(("not-home", 404), (rejected.Code, (await eu.GetAsync(Ada)).Status));
+    }
+
     [Theory, Long]
     [InlineData(true, 404)]
     [InlineData(false, 200)]

@@ -1,4 +1,5 @@
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
@@ -15,27 +16,26 @@ public sealed class SharedColumnTests
     public async Task Protected_column_becomes_no_sum_past_a_concurrent_long_number()
     {
         await using var eu = await StartAsync("eu", static options => options with { ProtectColumns = true });
-        await eu.WriteAsync("PUT", Table, """{"columns":[{"name":"n","type":"number"}]}""");
-        var isDefinition = false;
-        eu.Consensus.Proposing = entry => isDefinition |= entry.Span.IndexOf("\"columns\""u8) >= 0;
-        eu.Consensus.BeforeProposal = async () =>
-        {
-            if (isDefinition)
-            {
-                // This write was already on its way to the log when the rows were checked.
-                eu.Consensus.BeforeProposal = null;
-                await ProposeAsync(
-                    eu,
-                    new Operation.Put("t", "k"u8.ToArray(), """{"n":1e2000}"""u8.ToArray(), SystemTables.ContentType)
-                );
-            }
-        };
+        await WriteLongNumberLateAsync(eu);
 
         var rejected = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
 
         Assert.Equal((409, "table-conflict"), (rejected.Status, rejected.Code));
         await eu.SetAsync("k", """{"n":1}""");
         await eu.WriteAsync("PUT", Table, Shared(Sum), $"If-Match: {(await eu.GetAsync(Table))["ETag"]}");
+    }
+
+    [Fact]
+    public async Task Unprotected_sum_warns_of_a_concurrent_long_number()
+    {
+        await using var eu = await StartAsync("eu");
+        await WriteLongNumberLateAsync(eu);
+
+        var shared = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
+
+        Assert.Equal(2, shared.Json.GetProperty("version").GetInt32());
+        var warning = Assert.Single(shared.Json.GetProperty("warnings").EnumerateArray()).GetString();
+        Assert.StartsWith("the row 'k' has just got a number", warning, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -66,6 +66,25 @@ public sealed class SharedColumnTests
 
         Assert.Equal((409, "table-conflict"), (asTime.Status, asTime.Code));
         Assert.Equal("""{"n":1,"c":"x"}""", (await eu.GetAsync($"{Table}/rows/k")).Text);
+    }
+
+    private static async Task WriteLongNumberLateAsync(TestNode eu)
+    {
+        await eu.WriteAsync("PUT", Table, """{"columns":[{"name":"n","type":"number"}]}""");
+        var isDefinition = false;
+        eu.Consensus.Proposing = entry => isDefinition |= entry.Span.IndexOf("\"columns\""u8) >= 0;
+        eu.Consensus.BeforeProposal = async () =>
+        {
+            if (isDefinition)
+            {
+                // This write was already on its way to the log when the rows were checked.
+                eu.Consensus.BeforeProposal = null;
+                await ProposeAsync(
+                    eu,
+                    new Operation.Put("t", "k"u8.ToArray(), """{"n":1e2000}"""u8.ToArray(), SystemTables.ContentType)
+                );
+            }
+        };
     }
 
     private static string Shared(string columns) =>

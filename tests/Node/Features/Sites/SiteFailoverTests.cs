@@ -1,4 +1,6 @@
 using RaftCluster.Cli;
+using RaftCluster.Node.Features.Sites;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -203,6 +205,60 @@ public sealed class SiteFailoverTests
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
         await us.SeesAsync("a", """{"n":null}""");
         Assert.Empty(await us.WarningsAsync());
+    }
+
+    [Theory, Long]
+    [InlineData(true, 1)]
+    [InlineData(false, 1)]
+    [InlineData(false, 2)]
+    public async Task Later_failover_wins_with_a_lower_equal_or_higher_edition(bool isUnheard, int changes)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Columns, eu, us);
+        await (isUnheard ? Task.CompletedTask : RunAsync(us, "site failover eu --yes"));
+        await SeparateAsync(eu, us);
+        await (isUnheard ? RunAsync(us, "site failover eu --force --yes") : Task.CompletedTask);
+        await us.WriteAsync("PUT", $"{Table}/columns/unsent", Nullable);
+        await RunAsync(eu, "site failover us --force --yes");
+        await eu.WriteAsync("PUT", $"{Table}/columns/c", Nullable);
+        await (changes == 2 ? eu.WriteAsync("DELETE", $"{Table}/columns/n") : Task.CompletedTask);
+        await eu.SetAsync("a", """{"c":"x"}""");
+        var written = (await eu.GetAsync($"{Table}/rows/a")).Text;
+
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("a", written);
+        Assert.Equal(written, (await eu.GetAsync($"{Table}/rows/a")).Text);
+        Assert.Contains("replaced changes", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        Assert.Contains(us.Logged.Lines, static line => line.Contains("\"unsent\"", StringComparison.Ordinal));
+    }
+
+    [Fact, Long]
+    public async Task Replicated_changes_survive_opposite_failovers_without_a_warning()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Columns, eu, us);
+        foreach (var (active, standby, column) in new[] { (us, eu, "a"), (eu, us, "b"), (us, eu, "c") })
+        {
+            await RunAsync(active, $"site failover {OwnOf(standby).Name} --force --yes");
+            await active.WriteAsync("PUT", $"{Table}/columns/{column}", Nullable);
+            var revision = active.RowsOf(SystemTables.Tables).Max(static row => row.Revision);
+            await active.WhenRowsAsync(
+                "the change is confirmed",
+                () =>
+                {
+                    using var rows = active.Store.Read();
+                    return SiteRow.ReadAll(rows).Others[0].Confirmed >= revision;
+                }
+            );
+        }
+
+        await us.SetAsync("k", """{"n":1,"a":"a","b":"b","c":"c"}""");
+
+        await eu.SeesAsync("k", """{"n":1,"a":"a","b":"b","c":"c"}""");
+        Assert.Empty((await eu.WarningsAsync()).Concat(await us.WarningsAsync()));
     }
 
     [Theory, Long]

@@ -46,6 +46,27 @@ public sealed class StrictTakeoverTests
     }
 
     [Fact, Long]
+    public async Task Rejected_removal_of_a_lost_site_changes_no_table()
+    {
+        const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""";
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await eu.WriteAsync("PUT", "/v1/tables/a", Homes);
+        await eu.WriteAsync("PUT", "/v1/tables/b", Homes);
+        await ShareAsync(Homes, eu, us);
+        await eu.WriteAsync("PUT", Guarded);
+        await MeetAsync(eu, us);
+        await SeparateAsync(eu, us);
+
+        await RunAsync(us, "site remove eu --lost", ExitCodes.Rejected);
+
+        Assert.Equal(3, (await us.LinkStateAsync()).GetProperty("tables").GetArrayLength());
+        await us.WriteAsync("PUT", Guarded);
+        await RunAsync(us, "site remove eu --lost");
+        Assert.DoesNotContain("\"sites\"", (await us.GetAsync("/v1/tables")).Text, StringComparison.Ordinal);
+    }
+
+    [Fact, Long]
     public async Task Column_of_a_lost_owner_changes_only_after_its_failover()
     {
         await using var eu = await StartStrictAsync("eu");

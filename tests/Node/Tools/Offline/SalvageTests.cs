@@ -183,8 +183,8 @@ public sealed class SalvageTests : IDisposable
         Assert.Equal((balance, null), (recovered.Rows.Value("balance"), recovered.Rows.Value("note")));
     }
 
-    [Theory, InlineData("1:1", 4), InlineData("1:2", 0)]
-    public async Task Dropped_leaderless_table_does_not_empty_the_later_ones(string skip, long fork)
+    [Theory, InlineData("1:1", 4, true), InlineData("1:2", 0, true), InlineData("1:2", 0, false)]
+    public async Task Later_leaderless_table_loses_its_rows_only_on_request(string skip, long fork, bool wasServed)
     {
         const string Definition = """{"key":"given","leaderless":{}}""";
         var data = Folders[0];
@@ -201,12 +201,19 @@ public sealed class SalvageTests : IDisposable
         }
 
         Directory.CreateDirectory(Path.Combine(data, LocalReplica.FolderName));
-        new ServedTables(data).Add([2, 4]);
+        new ServedTables(data).Add(wasServed ? [2, 4] : []);
+        string[] words = ["--skip-entry", skip];
+        if (fork == 0 && wasServed)
+        {
+            await IsRejectedAsync("With --accept-empty-tables", words);
+            words = [.. words, "--accept-empty-tables"];
+        }
 
-        var (_, said) = await RunAsync(["--skip-entry", skip]);
+        var (code, said) = await RunAsync(words);
 
+        Assert.True(code == ExitCode.Ok, said);
         Assert.Equal(fork, Ancestry.Load(data)!.Ancestors[0].Fork);
-        Assert.Equal(fork == 0, said.Contains("table kept will be empty", StringComparison.Ordinal));
+        Assert.Equal(fork == 0, said.Contains("may have shifted: kept.", StringComparison.Ordinal));
     }
 
     [Fact]

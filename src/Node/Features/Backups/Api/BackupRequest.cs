@@ -75,6 +75,11 @@ internal static class BackupRequest
         PreparedBackup? backup;
         try
         {
+            if (!options.IsLocal)
+            {
+                await request.Node.Get<BackupSource>().AdvanceLogAsync(deadline.Remaining / 2, request.Aborted);
+            }
+
             if (since is { } revision)
             {
                 // The change log lacks the tables without a leader, so an increment gets their rows separately.

@@ -3,6 +3,7 @@ using System.Globalization;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Membership;
+using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -23,7 +24,7 @@ namespace RaftCluster.Node.Features.Backups;
 public sealed class BackupSource(
     NodeOptions options,
     History history,
-    IClusterStatus consensus,
+    IConsensus consensus,
     IStateMachine store,
     IRowSnapshots snapshots,
     TimeProvider time
@@ -140,6 +141,42 @@ public sealed class BackupSource(
 
         using var changes = view.Changes(new ChangePosition(revision));
         return changes.NextTransaction() && changes.Revision == revision ? changes.Time : null;
+    }
+
+    /// <summary>
+    /// Gives the next backup a higher log index than all earlier ones, by committing an empty transaction. Writes to
+    /// leaderless tables make no entries, so otherwise only the clocks would show which backup has the newer rows.
+    /// </summary>
+    internal async Task AdvanceLogAsync(TimeSpan wait, CancellationToken token)
+    {
+        // An only voter with corrupt rows exits if it can't apply an entry.
+        if (consensus.HasCorruptRows || new TableRouter(store).Leaderless.Count == 0)
+        {
+            return;
+        }
+
+        using var limit = new CancellationTokenSource(wait, time);
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, token);
+        try
+        {
+            var empty = EntryCodec.EncodeTransaction(Transaction.Of());
+            var leader = await consensus.WaitForLeaderAsync(expiry.Token);
+            if (leader.Id == options.Node)
+            {
+                _ = await consensus.ProposeAsync(empty, Durability.Quorum, expiry.Token);
+            }
+            else
+            {
+                _ = await consensus.ProposeToAsync(leader, [empty], wait, authorizedAt: long.MaxValue, expiry.Token);
+            }
+
+            // If the leader has changed instead, its first entry serves as well.
+            _ = await ReadBarrier.WaitAsync(consensus, expiry.Token);
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            // A cluster that can't commit needs its backup all the more.
+        }
     }
 
     /// <summary>Takes a view, and prepares a segment up to its revision. It needs no backup slot.</summary>

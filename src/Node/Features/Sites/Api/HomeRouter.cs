@@ -181,7 +181,7 @@ internal static class HomeRouter
                 : null;
         }
 
-        return request.Node.Get<SiteService>().Claims.Judge(site, from.Claim) switch
+        return request.Node.Get<SiteService>().Claims.Judge(site, from.Claim, from.Run) switch
         {
             ClaimVerdict.Copy => Rejected(route, $"{SiteClaims.Explain(site)}; nothing was done"),
             ClaimVerdict.Pending => Rejected(

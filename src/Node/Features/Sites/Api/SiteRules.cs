@@ -68,6 +68,11 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             return unsafeTakeover;
         }
 
+        if (Writable.At(node.Consensus.StateVersion).Handovers)
+        {
+            definition = SharingChange.RecordChange(rows, before, definition);
+        }
+
         definition = SharingChange.RecordEnd(
             before,
             SharingChange.RetainMergeRules(rows, before, definition),

@@ -40,10 +40,9 @@ internal sealed record AdvertisedTable(
                     DefinitionWriter.Stored(
                         source with
                         {
-                            Sharing = source.Sharing with { IsHeld = false },
+                            Sharing = source.Sharing with { IsHeld = false, OwnChange = null },
                             ChangedDefaults = [],
                             FormerColumns = [],
-                            DroppedIndexes = [],
                             IsEnsured = false,
                         }
                     )

@@ -86,6 +86,11 @@ internal sealed class DefinitionChooser(LocalSite local)
         return null;
     }
 
+    /// <summary>Whether the other site would adopt the local definition, if that had the higher edition.</summary>
+    public bool CanReplaceRemote(Table table, TableDefinition remote, string self, string site) =>
+        !IsFirstMeetingOfEnsured(table.Name, new DefinitionPair(table.Definition, remote, self, site))
+        && IsValidSuccessor(older: remote, newer: table.Definition, olderIsInSync: IsFollowed(table, site));
+
     /// <summary>
     /// Joins two tables that were ensured before either site heard of the other's. The owner stores their union as a
     /// later edition, and the other site adopts that. Of two owners, the lower name wins.
@@ -336,7 +341,7 @@ internal sealed class DefinitionChooser(LocalSite local)
             {
                 Sites = sites,
                 Homes = Local.Homes,
-                Sharing = Local.Sharing with { Edition = edition },
+                Sharing = Local.Sharing with { Edition = edition, OwnChange = null },
             };
     }
 }

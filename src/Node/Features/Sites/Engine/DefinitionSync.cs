@@ -1,4 +1,3 @@
-using System.Text;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
@@ -21,14 +20,12 @@ namespace RaftCluster.Node.Features.Sites;
 /// A fault in one table, such as definitions that don't fit, must not stop the others. What it costs depends on the
 /// table's <see cref="CopyState"/>, and each <see cref="Outcome"/> says what the link does next.
 /// </remarks>
-internal sealed partial class DefinitionSync(LocalSite local, ILogger log)
+internal sealed class DefinitionSync(LocalSite local, ILogger log)
 {
-    /// <summary>One stored warning covers all definitions that are overruled within this many microseconds.</summary>
-    private const long WarningInterval = TimeSpan.MicrosecondsPerHour;
-
     private readonly RemoteDefinitions _remoteDefinitions = new();
     private readonly LineageTracker _lineages = new(local);
     private readonly DefinitionChooser _chooser = new(local);
+    private readonly RivalDefinitions _rivals = new(local, log);
 
     /// <summary>
     /// How the record of a table's initial copy fits the sharings that the two sites have now. Each time a site starts
@@ -161,9 +158,18 @@ internal sealed partial class DefinitionSync(LocalSite local, ILogger log)
             }
 
             // 4. Create or update the local table. A newly shared one that "is joining" accepts the other's owner.
-            if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } newDefinition)
+            if (
+                localTable is not null
+                && !isJoining
+                && _rivals.MustOverrule(self, localTable.Definition, remote)
+                && _chooser.CanReplaceRemote(localTable, remote, self.Name, site.Name)
+            )
             {
-                await WarnIfOverruledAsync(self, site, localTable, newDefinition, stop);
+                localTable = await _rivals.OverruleAsync(site, localTable, remote, stop);
+            }
+            else if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } newDefinition)
+            {
+                await _rivals.ReportIfLostAsync(self.Name, site, localTable, newDefinition, stop);
                 localTable = await local.DefineAsync(advertised.Name, localTable, newDefinition, stop);
             }
 
@@ -181,47 +187,6 @@ internal sealed partial class DefinitionSync(LocalSite local, ILogger log)
             return new Result(state == CopyState.Followed ? Outcome.Interrupted : Outcome.Waiting, Fault: fault);
         }
     }
-
-    /// <summary>Keeps evidence of a definition whose last changes a forced failover may have left behind.</summary>
-    private async Task WarnIfOverruledAsync(
-        OwnSite self,
-        SiteRow site,
-        Table? table,
-        TableDefinition next,
-        CancellationToken stop
-    )
-    {
-        if (
-            table is not { Definition: var current }
-            || (SitesDefinition.IsSameShape(current, next) && current.Sites.SequenceEqual(next.Sites))
-        )
-        {
-            return;
-        }
-
-        var isOverruled = SharingChange.Overrules(next, current);
-        var hasWarned = local.Now - site.OverruledTime < WarningInterval;
-        if (isOverruled && !hasWarned && Writable.At(local.Consensus.StateVersion).Handovers)
-        {
-            _ = await local.StoreRowAsync(site with { OverruledTime = local.Now }, stop);
-            throw new LinkException(LinkReason.Starting, "a warning has just been stored");
-        }
-
-        // After several failovers in a row, the editions no longer show whether a change is lost.
-        if (isOverruled || local.ReadFailovers().Of(self.Name) is { IsForced: true })
-        {
-            var text = Encoding.UTF8.GetString(DefinitionWriter.ForSites(current));
-            LogReplaced(log, table.Name, site.Name, text);
-        }
-    }
-
-    [LoggerMessage(
-        2331,
-        LogLevel.Warning,
-        "after a forced failover, the definition of {Table} at the site {Site} replaces this one, including any "
-            + "changes that were not replicated: {Definition}"
-    )]
-    private static partial void LogReplaced(ILogger log, string table, string site, string definition);
 
     /// <summary>
     /// Adds the other site's sharing to the local table's lineage: the list of the sharings whose rows it has merged.

@@ -59,6 +59,12 @@ internal sealed record KnownFailovers(
     public SiteFailover? Of(string site) =>
         All.FirstOrDefault(one => one.Site == site && one.Phase != FailoverPhase.Ended);
 
+    /// <summary>The failovers between two sites of a table that have not ended, newest first.</summary>
+    public IEnumerable<SiteFailover> Among(TableDefinition table) =>
+        All.Where(one =>
+            one.Phase != FailoverPhase.Ended && table.Sites.Contains(one.Site) && table.Sites.Contains(one.To)
+        );
+
     /// <summary>The failover that keeps a site from writing a table; null for none.</summary>
     public SiteFailover? OfStandby(string site, TableDefinition table) =>
         Of(site) is { IsStandby: true } one && table.Sites.Contains(one.To) ? one : null;

@@ -109,7 +109,6 @@ internal sealed partial record LocalSite(
         definition = definition with
         {
             IsEnsured = known is { Definition.IsEnsured: true },
-            DroppedIndexes = known?.Definition.DroppedIndexes ?? [],
             FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
                 ? FormerColumn.After(known?.Definition, definition, named: null)
                 : [],

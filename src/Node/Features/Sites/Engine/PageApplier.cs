@@ -63,7 +63,11 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         // Whether the other site has made any write since the stored position: in an earlier page, or in this one.
         // Moved means that the page did more than store positions, and IsAwaited that a client may wait for it here.
         var hasPassedWrites = cursor.HasPassedWrites || head.Moved || head.IsAwaited;
-        if (ShouldStorePage(site, head, incoming, hasPassedWrites) || hasInvalidatedCopy)
+        if (
+            ShouldStorePage(site, head, incoming, hasPassedWrites)
+            || hasInvalidatedCopy
+            || HasEvidence(site, head, followed)
+        )
         {
             // This site reports its position to third sites, which store it. While the other site makes no writes, this
             // site keeps reporting the last position from before (IdleSince), so that the third sites have nothing new
@@ -117,6 +121,7 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
             Position = head.Next - 1,
             // Identifies the transaction at that position, to detect a rollback of the other site.
             Mark = head.Last,
+            Run = RunOf(head),
             Confirmed = head.Confirmed,
             Copied = [.. copied],
             Relayed = RelayedAfter(site, head),
@@ -130,6 +135,20 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
             _ = await local.StoreRowAsync(advanced, stop);
         }
     }
+
+    /// <summary>
+    /// Whether a head has news that is needed once the link has failed: a run for <see cref="SiteClaims"/>, or the
+    /// confirmation of a change for <see cref="RivalDefinitions"/>.
+    /// </summary>
+    private bool HasEvidence(SiteRow site, PageHead head, List<LinkedTable> followed) =>
+        RunOf(head) != site.Run
+        || followed.Exists(table =>
+            table.Local is { Definition.Sharing.OwnChange: not null, Revision: var revision }
+            && revision > site.Confirmed
+            && revision <= head.Confirmed
+        );
+
+    private ulong? RunOf(PageHead head) => Writable.At(local.Consensus.StateVersion).Handovers ? head.Site.Run : null;
 
     /// <summary>Whether a page is worth a log entry.</summary>
     private bool ShouldStorePage(SiteRow site, PageHead head, IncomingPage incoming, bool hasPassedWrites)

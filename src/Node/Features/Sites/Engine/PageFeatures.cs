@@ -77,6 +77,9 @@ internal readonly struct PageFeatures
     /// <summary>It stores the outcomes of other sites' writes, and so recognizes retries after a failover.</summary>
     public bool Receipts => _format >= PageFormats.Sixth;
 
+    /// <summary>It accepts forwarded writes that carry the sender's run (<see cref="SiteRow.Run"/>).</summary>
+    public bool Runs => _format >= PageFormats.Sixth;
+
     /// <summary>The features of a page format, or of the merge rules' version with that number. Null means 1.</summary>
     public static PageFeatures Of(int? format) => new(format ?? PageFormats.First);
 }

@@ -48,6 +48,9 @@ internal sealed class RestartEvidence(long startTime, long startRevision)
     /// </summary>
     public void OnLeaderConfirmed(long term) => Volatile.Write(ref _liveTerm, term);
 
+    /// <summary>The site's run; null if it may have come from a copy of the disks.</summary>
+    public ulong? LiveRunOf(OwnSite? self) => self?.RunTerm >= Volatile.Read(ref _liveTerm) ? self.Run : null;
+
     /// <param name="ledTerm">The term in which this node leads; 0 if it does not.</param>
     public Kind Find(IRowReader rows, long ledTerm)
     {

@@ -31,23 +31,31 @@ internal static class SharingChange
     private const int StepPastLostOwner = 1000;
 
     /// <summary>
-    /// A lost owner that had itself taken over may have made such steps too. The edition then moves to a new epoch,
-    /// which is numbered by the failover's turn, so the latest failover wins. An epoch has this many editions.
-    /// </summary>
-    private const long EpochLength = 1_000_000;
-
-    /// <summary>20 ms, so that the editions of <see cref="SiteFailover.MaxTurn"/> still fit in a long.</summary>
-    private const long TurnsPerEpoch = 20_000;
-
-    /// <summary>
     /// Whether a later definition was made after a forced failover, without the last changes of an earlier one. Its
     /// lead then falls short of a multiple of <see cref="StepPastLostOwner"/>, by one for each change that it lacks.
     /// </summary>
-    public static bool Overrules(TableDefinition later, TableDefinition earlier)
+    public static bool Overrules(TableDefinition later, TableDefinition earlier) =>
+        (later.Sharing.Edition - earlier.Sharing.Edition) % StepPastLostOwner > StepPastLostOwner / 2;
+
+    /// <summary>Notes in a changed definition whether this site takes part in a failover now.</summary>
+    public static TableDefinition RecordChange(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
-        var (next, last) = (later.Sharing.Edition, earlier.Sharing.Edition);
-        var lead = next - (next / EpochLength > last / EpochLength ? CountChanges(last) : last);
-        return lead % StepPastLostOwner > StepPastLostOwner / 2;
+        if (
+            after.Sites.IsEmpty
+            || before is not { Sites.IsEmpty: false }
+            || after.Sharing.Edition == before.Sharing.Edition
+        )
+        {
+            return after;
+        }
+
+        var self = OwnSite.Read(rows)!;
+        var failover = KnownFailovers
+            .Read(rows)
+            .Among(after)
+            .FirstOrDefault(one => one.PartnerOf(self.Name) is not null);
+        var change = failover is null ? null : new FailoverChange(failover.Turn, self.Id);
+        return after with { Sharing = after.Sharing with { OwnChange = change } };
     }
 
     /// <summary>Whether a definition is the stored one, apart from lacking its sites and perhaps its rules.</summary>
@@ -365,9 +373,9 @@ internal static class SharingChange
     {
         // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
         var isUnchanged = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
+        var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
+        after = after with { Sharing = NextSharing(before.Sharing, isUnchanged, isForced, step) };
         var owner = failovers.OwnerOf(before, self);
-        var edition = NextEdition(before, failovers, isOwner: owner == self, self);
-        after = after with { Sharing = NextSharing(before.Sharing, isUnchanged, isForced, edition) };
         if (isUnchanged || owner == self)
         {
             return null;
@@ -397,33 +405,12 @@ internal static class SharingChange
             );
     }
 
-    private static long NextEdition(TableDefinition table, KnownFailovers failovers, bool isOwner, string self)
-    {
-        var edition = table.Sharing.Edition;
-        var ofActingOwner = failovers.All.FirstOrDefault(one =>
-            one is { IsForced: true, IsStandby: true }
-            && one.To == self
-            && table.Sites.Contains(one.Site)
-            && failovers.All.Any(earlier => earlier.To == one.Site)
-        );
-        if (!isOwner || ofActingOwner is null)
-        {
-            return edition + (failovers.OfStandby(table.Sites[0], table) is { IsForced: true } ? StepPastLostOwner : 1);
-        }
-
-        var epochStart = ofActingOwner.Turn / TurnsPerEpoch * EpochLength;
-        return (edition < epochStart ? epochStart + CountChanges(edition) : edition) + StepPastLostOwner;
-    }
-
-    /// <summary>The small and large steps that led to an edition, modulo <see cref="StepPastLostOwner"/>.</summary>
-    private static long CountChanges(long edition) => (edition + (edition / StepPastLostOwner)) % StepPastLostOwner;
-
     /// <summary>The sharing state of a table that stays shared. A changed definition gets the next edition.</summary>
-    private static TableSharing NextSharing(TableSharing sharing, bool isUnchanged, bool isForced, long edition)
+    private static TableSharing NextSharing(TableSharing sharing, bool isUnchanged, bool isForced, int step)
     {
         if (!isUnchanged)
         {
-            return sharing with { Edition = edition };
+            return sharing with { Edition = sharing.Edition + step };
         }
 
         // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has

@@ -32,7 +32,10 @@ internal enum ClaimVerdict
 /// accepted, because a network that is cut in one direction must not stop replication in the other.
 /// </para>
 /// </remarks>
-/// <param name="isStrict">The option <c>--strict-takeover</c>: a claim stays pending until it is confirmed.</param>
+/// <param name="isStrict">
+/// The option <c>--strict-takeover</c>: a claim stays pending until it is confirmed, unless the sender has been running
+/// since the link last reached it.
+/// </param>
 internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStrict, CancellationToken stop)
 {
     private const int MaxInquiries = 64;
@@ -60,7 +63,8 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStri
         + "give its addresses to the other sites with 'raftctl site add'";
 
     /// <summary>Judges a request of a site by the position that it carries. It never waits.</summary>
-    public ClaimVerdict Judge(SiteRow site, TimelinePosition claim)
+    /// <param name="run">The sender's <see cref="OwnSite.Run"/>; null if it has sent none.</param>
+    public ClaimVerdict Judge(SiteRow site, TimelinePosition claim, ulong? run = null)
     {
         // Timeline 0 means no claim, as from an older release. Mark is the last position that this site has pulled from
         // the registered addresses, so its timeline is known to be that of the real site.
@@ -74,7 +78,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStri
             var now = local.Time.GetTimestamp();
             var inquiry = FindOrAdd(site, claim.Timeline, now);
             inquiry.LastClaimedAt = now;
-            var holdsWrites = isStrict && inquiry.IsSite is null;
+            var holdsWrites = isStrict && inquiry.IsSite is null && (run is null || run != site.Run);
             var pause = holdsWrites && inquiry.HasEnded ? _maxPending : _repeatAfter;
             var isDue = inquiry.AskedAt is not { } askedAt || local.Time.GetElapsedTime(askedAt) >= pause;
             if (isDue && inquiry.IsSite != true)

@@ -48,6 +48,9 @@ internal sealed record SiteRow(
     /// </summary>
     public LinkPosition? Mark { get; init; }
 
+    /// <summary>The last <see cref="OwnSite.Run"/> that its addresses have reported; null for none.</summary>
+    public ulong? Run { get; init; }
+
     /// <summary>
     /// The last <see cref="Mark"/> before the other site fell idle; null unless it is idle. An idle site still stores
     /// its own links' positions, so its mark keeps rising. If this site reported that mark to third sites, they would
@@ -81,7 +84,7 @@ internal sealed record SiteRow(
     public long? GapTime { get; init; }
 
     /// <summary>
-    /// When a definition from that site last replaced changes that it had never received, in microseconds since 1970.
+    /// When the link last found changes of a definition that may be discarded, in microseconds since 1970.
     /// Null for never, or once an operator has dismissed the warning.
     /// </summary>
     public long? OverruledTime { get; init; }

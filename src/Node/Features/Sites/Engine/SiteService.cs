@@ -142,6 +142,9 @@ internal sealed class SiteService : IAsyncDisposable
         return _local.Position;
     }
 
+    /// <inheritdoc cref="RestartEvidence.LiveRunOf"/>
+    public ulong? ReadLiveRun() => _origin.ReadLiveRun();
+
     /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
     public void Wake() => _leader.Wake();
 

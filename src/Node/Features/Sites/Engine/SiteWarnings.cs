@@ -183,9 +183,10 @@ internal sealed partial class SiteWarnings(
         new(
             LostDefinition,
             site,
-            $"a table definition from the site {site} replaced changes that a forced failover had left behind, at "
-                + $"{time}. The leader logged the replaced definition: make its changes again, with a PUT of the "
-                + $"whole definition. To dismiss this, run 'raftctl site name {self}'"
+            $"after a forced failover, this site and {site} had different definitions of a table at {time}, and the "
+                + "one that won may have replaced changes of the other. The leader logged the replaced definition: "
+                + "make any missing changes again, with a PUT of the whole definition. To dismiss this, run "
+                + $"'raftctl site name {self}'"
         );
 
     private static SiteWarning OfGap(string self, string site, string time) =>

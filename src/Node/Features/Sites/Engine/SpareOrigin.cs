@@ -165,14 +165,14 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>
-    /// Rewrites the site's row unchanged, once in each term, to show that this leader has chosen its origin. In an idle
-    /// cluster, no other write would tell a restarted node that the rest kept running. It is done only with
+    /// Rewrites the site's row once in each term, to show that this leader has chosen its origin and its run. In an
+    /// idle cluster, no other write would tell a restarted node that the rest kept running. It is done only with
     /// <c>--strict-homes</c>, where a needless switch to a spare origin would block writes.
     /// </summary>
     public async Task ShowChoiceAsync(CancellationToken stop)
     {
         var term = local.Consensus.LedTerm;
-        if (blocksHomes && IsSupported && term != _choiceShownInTerm && BuildRewriteOfOwnRow() is { } rewrite)
+        if (blocksHomes && IsSupported && term != 0 && BuildRewriteOfOwnRow(term) is { } rewrite)
         {
             await local.WriteOriginAsync(rewrite, stop);
             _choiceShownInTerm = term;
@@ -191,6 +191,13 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         }
     }
 
+    /// <inheritdoc cref="RestartEvidence.LiveRunOf"/>
+    public ulong? ReadLiveRun()
+    {
+        using var rows = local.Store.Read();
+        return _restart.LiveRunOf(OwnSite.Read(rows));
+    }
+
     private void BecomeSwitched()
     {
         Expect.That(_switchedAt is null, "a node switches to a spare origin once after its start");
@@ -202,10 +209,17 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     private bool HasClusterContinued(IRowReader rows) =>
         _restart.Find(rows, local.Consensus.LedTerm) != RestartEvidence.Kind.None;
 
-    private Transaction? BuildRewriteOfOwnRow()
+    private Transaction? BuildRewriteOfOwnRow(long term)
     {
         using var rows = local.Store.Read();
-        return OwnSite.Read(rows)?.ToConditionalWrite(rows);
+        var self = OwnSite.Read(rows);
+        if (self is not null && self.RunTerm != term && Writable.At(local.Consensus.StateVersion).Handovers)
+        {
+            var run = _restart.LiveRunOf(self) ?? SiteIds.New(self.Name);
+            return (self with { Run = run, RunTerm = term }).ToConditionalWrite(rows);
+        }
+
+        return term == _choiceShownInTerm ? null : self?.ToConditionalWrite(rows);
     }
 
     /// <summary>

@@ -320,14 +320,18 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((HeaderNames.IdempotencyRepeat, repeat));
         }
 
-        // Name this site as the sender, if the home's release knows that header: "SITE [HASH] [POSITION]".
+        // Name this site as the sender, if the home's release knows that header: "SITE [HASH] [POSITION] [RUN]".
         if (PageFeatures.Of(site.Format).SenderHeader)
         {
             // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
             // shows the home that a retry is still the same request.
             var hash = key is not null && !call.Options.When.Revisions.IsEmpty ? $" {call.HashOf(body)}" : "";
             var position = claim.Timeline != 0 ? $" {SiteIds.TextOfClaim(claim)}" : "";
-            headers.Add((HeaderNames.FromSite, HomeRouter.LocalSiteOf(call.Api) + hash + position));
+            var run =
+                PageFeatures.Of(site.Format).Runs && call.Api.Get<SiteService>().ReadLiveRun() is { } id
+                    ? $" {SiteIds.Text(id)}"
+                    : "";
+            headers.Add((HeaderNames.FromSite, HomeRouter.LocalSiteOf(call.Api) + hash + position + run));
         }
 
         return headers;

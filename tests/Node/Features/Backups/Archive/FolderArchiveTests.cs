@@ -179,7 +179,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         await StartAsync();
         await _node.StopAsync();
 
-        // This row makes no revision, so only the time tells the increment from the full backup.
+        // This row makes no revision, so the increment ends at the same one as the full backup.
         await _node.Node.SendAsync("PUT", "/v1/tables/early/rows/b", "{}");
         _node.Start(_store, Continuous with { Every = TimeSpan.FromMilliseconds(20), Increments = 10_000 });
         await _node.UntilAsync(report => report.Newest is { IsFull: false });

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Features.Backups.S3;
@@ -178,6 +179,8 @@ public sealed class OldArchiveTests : IAsyncLifetime
             await node.Node.PutAsync("a", "1");
         }
 
+        // The order must be right even if the backup gets no log entry of its own.
+        node.Node.Consensus.Answer = static _ => new Proposal.Overloaded();
         clock.Shift = TimeSpan.FromDays(-30);
         await BackUpAsync();
         OldNames().ForEach(name => _bucket.Objects[$"{Owner.History}/{name}"] = []);
@@ -192,6 +195,40 @@ public sealed class OldArchiveTests : IAsyncLifetime
             node.Start(_store, _noSegments, clock);
             await node.UntilAsync(report => report.Newest is not null);
             await node.StopAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Requested_backups_keep_their_order_when_the_clock_is_set_back()
+    {
+        var clock = new ShiftedClock();
+        await using var node = await CreateAsync(time: clock);
+        var saved = Directory.CreateDirectory(_folder.Sub("saved")).FullName;
+        await node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
+        var full = await SaveAsync("");
+        await node.Node.SendAsync("PUT", "/v1/tables/carts/rows/late", "{}");
+        clock.Shift = TimeSpan.FromDays(-30);
+        var increment = await SaveAsync($"?since={node.Node.Store.Applied.Revision}");
+
+        foreach (
+            var files in (string[][])
+                [
+                    [saved],
+                    [full, increment],
+                ]
+        )
+        {
+            var run = await RunAsync(["restore", .. files, "--node=r1", "--json", $"--data={saved}{files.Length}"]);
+            Assert.Equal(1, run.Json.GetProperty("leaderless").GetProperty("carts").GetProperty("rows").GetInt32());
+        }
+
+        async Task<string> SaveAsync(string query)
+        {
+            using var http = new HttpClient { BaseAddress = node.Node.Self.Url };
+            using var response = await http.GetAsync($"/v1/snapshot{query}", Token);
+            var path = Path.Combine(saved, response.Content.Headers.ContentDisposition!.FileName!.Trim('"'));
+            await File.WriteAllBytesAsync(path, await response.Content.ReadAsByteArrayAsync(Token), Token);
+            return path;
         }
     }
 

@@ -45,6 +45,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan _listingIntervalPerFile = TimeSpan.FromMilliseconds(30);
 
+    private static readonly TimeSpan _advanceTimeout = TimeSpan.FromSeconds(10);
+
     private readonly BackupSource _source;
     private readonly NodeArchive _archive;
     private readonly SegmentArchiver _segments;
@@ -327,6 +329,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         await _source.EnterAsync(token);
         try
         {
+            await _source.AdvanceLogAsync(_advanceTimeout, token);
+
             // The chain is the newest full backup and its increments. The schedule limits how many those are.
             PreparedBackup? increment = null;
             if (!needsFull && _archive.Ledger.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
