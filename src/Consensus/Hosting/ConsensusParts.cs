@@ -180,7 +180,10 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             if (leader is { IsRemote: true } && attempts.IsWatching)
             {
                 // Forwarded writes wait for this leader's first commit, which only its next heartbeat would report.
-                BackgroundTasks.StartJob("forwarded proposals", () => core.ReadIndex.TryCatchUpAsync(progress.Applied));
+                BackgroundTasks.StartJob(
+                    "catch-up with a new leader",
+                    () => core.ReadIndex.TryCatchUpAsync(progress.Applied)
+                );
             }
         };
     }

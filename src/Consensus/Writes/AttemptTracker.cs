@@ -128,7 +128,7 @@ internal sealed class AttemptTracker(Func<long> committed, Func<long, int> state
             if (HasSeenWholeTerm && !_hasOtherEffects)
             {
                 // The request must not continue on the thread that applies entries.
-                BackgroundTasks.Forget("forwarded proposals", OnFailure.Log, _settled.CancelAsync());
+                BackgroundTasks.Forget("end of a forwarded write", OnFailure.Log, _settled.CancelAsync());
             }
         }
 
