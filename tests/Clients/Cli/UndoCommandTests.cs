@@ -576,7 +576,7 @@ public sealed class UndoCommandTests
 
     [Theory, Long, InlineData("--no-placeholders"), InlineData("--no-placeholders --yes")]
     public Task Long_cycle_is_rejected_on_request_also_in_the_preview(string options) =>
-        RejectsCycleAsync(rows: 501, maxWork: int.MaxValue, options);
+        RejectsCycleAsync(rows: 1_001, maxWork: int.MaxValue, options);
 
     private static async Task RejectsCycleAsync(int rows, int maxWork, string words)
     {

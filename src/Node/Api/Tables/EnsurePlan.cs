@@ -65,7 +65,7 @@ internal sealed class EnsurePlan
             ? Conflict(
                 dropped.Define.Name,
                 "was dropped, and --protect-columns keeps ensure from bringing it back: remove it from the request, "
-                    + "give it another name, or create it with 'raftctl index create'"
+                    + "give it another name, or create it with 'raftctl index create' once the table exists"
             )
             : null;
 

@@ -156,7 +156,7 @@ internal static class RecoverCommand
 
         if (acceptsDataLoss && recovery.Trial is { LosesLeaderlessRows: true } trial && !arguments.Has(AcceptEmpty))
         {
-            rejection = DescribeEmptied(trial);
+            rejection ??= DescribeEmptied(trial);
         }
 
         if (rejection is not null)
