@@ -12,7 +12,7 @@ internal static class MergePatch
     /// <summary>
     /// Returns a patch with every property of a value, including those that serialization omits, such as nulls.
     /// </summary>
-    internal static byte[] Full<T>(T value, JsonTypeInfo<T> type)
+    internal static JsonObject Full<T>(T value, JsonTypeInfo<T> type)
     {
         var patch = Object(value, type);
         JsonObject? full = null;
@@ -28,7 +28,28 @@ internal static class MergePatch
             }
         }
 
-        return Bytes(patch);
+        return patch;
+    }
+
+    /// <summary>Applies a patch in place as a node does, but stores the nulls of required properties.</summary>
+    /// <remarks><paramref name="keepsNulls"/> is for declared columns, which would otherwise get defaults.</remarks>
+    internal static JsonObject Apply(JsonObject target, JsonObject patch, JsonShape shape, bool keepsNulls = false)
+    {
+        foreach (var (name, value) in patch)
+        {
+            if (value is null && !keepsNulls && shape.Property(patch, name) is not { IsRequired: true })
+            {
+                _ = target.Remove(name);
+            }
+            else
+            {
+                target[name] = value is JsonObject fields
+                    ? Apply(target[name]?.DeepClone() as JsonObject ?? [], fields, shape.Field(patch, name))
+                    : value?.DeepClone();
+            }
+        }
+
+        return target;
     }
 
     /// <summary>Returns the patch that turns one value into another, omitting what is unchanged.</summary>

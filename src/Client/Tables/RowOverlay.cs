@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
@@ -32,7 +33,13 @@ internal static class RowOverlay
 
         foreach (var (name, value) in after)
         {
-            if (!before.TryGetPropertyValue(name, out var old))
+            if (
+                !before.TryGetPropertyValue(name, out var old)
+                || (
+                    name == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName
+                    && !JsonNode.DeepEquals(old, value)
+                )
+            )
             {
                 // The discriminator of a derived type must stay first.
                 _ = result.Remove(shape.NameIn(stored, name) ?? name);
@@ -74,19 +81,52 @@ internal static class RowOverlay
                 onLoss
             ),
             (JsonArray found, JsonArray old, JsonArray value) => Apply(found, old, value, shape.Element, onLoss),
-            (JsonObject found, JsonObject, JsonObject { Count: > 0 } value) => Replace(
+            (JsonObject found, JsonObject old, JsonObject { Count: > 0 } value) => Respell(
                 found,
+                old,
                 value,
-                shape.Element,
+                shape,
                 onLoss
             ),
             _ => after?.DeepClone(),
         };
 
-    private static JsonNode Replace(JsonObject stored, JsonObject after, JsonShape entry, Action<string>? onLoss)
+    /// <summary>Gives a dictionary's stored keys the serializer's spelling, to find the removed entries.</summary>
+    private static JsonNode Respell(
+        JsonObject stored,
+        JsonObject before,
+        JsonObject after,
+        JsonShape shape,
+        Action<string>? onLoss
+    )
     {
-        Report(stored.Select(one => entry.FindUnknown(one.Value, entry.Normalize(one.Value))), onLoss);
+        if (shape.Type?.Kind is JsonTypeInfoKind.Dictionary)
+        {
+            var entries = new JsonObject();
+            foreach (var (key, value) in stored)
+            {
+                var typed = shape.Normalize(new JsonObject { [key] = value?.DeepClone() });
+                entries[typed is JsonObject { Count: 1 } entry ? entry.GetAt(0).Key : key] = value?.DeepClone();
+            }
+
+            if (CanRemove(entries, before, after, shape))
+            {
+                return Apply(entries, before, after, shape, path => onLoss?.Invoke(stored.GetPath() + path[1..]));
+            }
+        }
+
+        // The spelling is unknown, as below a custom converter, so only a replacement is sure to remove the member.
+        var known = before.Select(static one => one.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        Report(
+            stored.Select(one =>
+                known.TryGetValue(one.Key, out var name) ? FindLost(name, one.Value) : one.Value?.GetPath()
+            ),
+            onLoss
+        );
         return after.DeepClone();
+
+        string? FindLost(string name, JsonNode? member) =>
+            after.ContainsKey(name) ? shape.Element.FindUnknown(member, before[name]) : null;
     }
 
     private static void Report(IEnumerable<string?> paths, Action<string>? onLoss)
@@ -99,11 +139,9 @@ internal static class RowOverlay
 
     /// <summary>False if a removed member is stored under another name, as a dictionary's key may be.</summary>
     private static bool CanRemove(JsonObject stored, JsonObject before, JsonObject after, JsonShape shape) =>
-        before.All(member =>
-            member.Value is null
-            || after.ContainsKey(member.Key)
-            || stored.ContainsKey(member.Key)
-            || shape.Property(after, member.Key) is not null
+        shape.Type?.Kind is JsonTypeInfoKind.Object
+        || before.All(member =>
+            member.Value is null || after.ContainsKey(member.Key) || stored.ContainsKey(member.Key)
         );
 
     /// <summary>Keeps the stored form of each unchanged element, wherever it has moved.</summary>

@@ -17,6 +17,7 @@ public class TableClient
     {
         Name = name;
         Telemetry = dispatcher.Connection.Telemetry;
+        Catalog = new TableCatalog(dispatcher, requests);
         Indexes = new IndexCatalog(name, dispatcher, requests);
         _rows = new RowCalls(name: "rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
     }
@@ -29,6 +30,9 @@ public class TableClient
 
     /// <summary>Null in a test double.</summary>
     internal ClientTelemetry? Telemetry { get; }
+
+    /// <summary>Null in a test double.</summary>
+    internal TableCatalog? Catalog { get; }
 
     /// <summary>Reads one row.</summary>
     /// <param name="key">The row's key.</param>

@@ -14,10 +14,20 @@ internal static class TypedJson
 {
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _explicit = [];
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _lenient = [];
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _required = [];
 
     /// <summary>The same type, but it writes nulls and defaults, and reads a discriminator at any position.</summary>
     internal static JsonTypeInfo<T> Explicit<T>(JsonTypeInfo<T> type) =>
         IsResolved(type) ? (JsonTypeInfo<T>)_explicit.GetValue(type.Options, Derive).GetTypeInfo(typeof(T)) : type;
+
+    /// <summary>The same type, but it writes the nulls and defaults of required properties.</summary>
+    internal static JsonTypeInfo<T> WithRequired<T>(JsonTypeInfo<T> type) =>
+        type is not { Kind: JsonTypeInfoKind.Object, Properties.Count: 0, PolymorphismOptions: null }
+        && type.Options.TryGetTypeInfo(typeof(T), out var resolved)
+        && resolved == type
+            ? (JsonTypeInfo<T>)
+                _required.GetValue(type.Options, static options => Derive(options, IsRequired)).GetTypeInfo(typeof(T))
+            : type;
 
     /// <summary>The same type, but it also reads objects that lack a required property.</summary>
     internal static JsonTypeInfo<T> Lenient<T>(JsonTypeInfo<T> type) =>
@@ -102,14 +112,28 @@ internal static class TypedJson
     private static (string, Type?, bool, bool) Describe(JsonPropertyInfo property) =>
         (property.Name, property.CustomConverter?.GetType(), property.Get is null, property.ShouldSerialize is null);
 
-    private static JsonSerializerOptions Derive(JsonSerializerOptions options)
+    private static bool IsRequired(JsonPropertyInfo property) =>
+        property
+            is { IsRequired: true }
+                or {
+                    Options.RespectRequiredConstructorParameters: true,
+                    AssociatedParameter: { HasDefaultValue: false, IsMemberInitializer: false }
+                };
+
+    private static JsonSerializerOptions Derive(JsonSerializerOptions options) => Derive(options, static _ => true);
+
+    private static JsonSerializerOptions Derive(JsonSerializerOptions options, Func<JsonPropertyInfo, bool> writes)
     {
         var derived = new JsonSerializerOptions(options)
         {
             AllowOutOfOrderMetadataProperties = true,
-            TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(static type =>
+            TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(type =>
             {
-                foreach (var property in type.Properties.Where(static one => IsStorable(one) && !HasCustomRule(one)))
+                // Otherwise a recursive type may still be written by generated code, which ignores these rules.
+                type.OriginatingResolver = null;
+                foreach (
+                    var property in type.Properties.Where(one => writes(one) && IsStorable(one) && !HasCustomRule(one))
+                )
                 {
                     var allowsNull = property.IsGetNullable || !type.Options.RespectNullableAnnotations;
                     property.ShouldSerialize = (_, value) => allowsNull || value is not null;

@@ -55,17 +55,27 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         }
 
         var wanted = Overlay(stored, before, after, WarnOfLoss);
-        var patch = MergePatch.Between(stored, wanted);
 
-        // A caller's idempotency key stands for one request, and a compare-and-swap would differ at each repetition.
+        // A caller's idempotency key stands for one request. The difference would not be the same for a job that reads
+        // the row again and assigns the same values, and neither would a compare-and-swap.
+        var sendsAll = isInPlace && options.Idempotency.IsGiven;
+        var patch = sendsAll ? MergePatch.Full(changed, type) : MergePatch.Between(stored, wanted);
+        var required = await FindRemovedAsync(patch, sendsAll ? patch : wanted, options, cancellation);
         var result =
-            !options.Idempotency.IsGiven && (LosesNull(patch, wanted) || AddsDiscriminator(stored, wanted, new(type)))
-                ? await ReplaceAsync(read.Key, before, after, options, cancellation)
+            required is not null
+            || (
+                !options.Idempotency.IsGiven
+                && (LosesNull(patch, wanted) || AddsDiscriminator(stored, wanted, new(type)))
+            )
+                ? await ReplaceAsync(
+                    read.Key,
+                    row => Overlay(row, before, after, WarnOfLoss),
+                    required,
+                    options,
+                    cancellation
+                )
                 : null;
-
-        // So would the difference, for a job that reads the row again and assigns the same values.
-        var body = isInPlace && options.Idempotency.IsGiven ? MergePatch.Full(changed, type) : MergePatch.Bytes(patch);
-        result ??= await rows.PatchAsync(read.Key, body, options, cancellation);
+        result ??= await rows.PatchAsync(read.Key, MergePatch.Bytes(patch), options, cancellation);
         if (baseline is not null && result is PutResult.Written or PutResult.Accepted)
         {
             // Only the columns that the row's own object shares with the stored value move on.
@@ -85,6 +95,54 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
                     .Select(static column => KeyValuePair.Create(column.Key, column.Value?.DeepClone()))
             );
     }
+
+    /// <summary>Writes every property of a value.</summary>
+    internal async Task<PutResult> SendAllAsync(
+        string key,
+        T value,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
+    {
+        using var scope = CallScope.Begin();
+        var (patch, write) = (MergePatch.Full(value, type), options ?? WriteOptions.Default);
+        PutResult? result = null;
+        if (await FindRemovedAsync(patch, patch, write, cancellation) is { } required)
+        {
+            var keepsNulls = await HasColumnsAsync(write, cancellation) is not false;
+            result = await ReplaceAsync(
+                key,
+                row => MergePatch.Apply(row, patch, new(type), keepsNulls),
+                required,
+                write,
+                cancellation
+            );
+        }
+
+        return result ?? await rows.PatchAsync(key, MergePatch.Bytes(patch), options, cancellation);
+    }
+
+    /// <summary>The required properties that a patch sets to null, each with the object that has it.</summary>
+    private static IEnumerable<(JsonObject Parent, string Name)> RequiredNulls(
+        JsonNode? patch,
+        JsonNode? wanted,
+        JsonShape shape
+    ) =>
+        (patch, wanted) is (JsonObject changes, JsonObject fields)
+            ? changes.SelectMany(one =>
+                one.Value is null
+                && fields.ContainsKey(one.Key)
+                && shape.Property(fields, one.Key) is { IsRequired: true }
+                    ? [(changes, one.Key)]
+                    : RequiredNulls(one.Value, fields[one.Key], shape.Field(fields, one.Key))
+            )
+            : [];
+
+    private static InvalidOperationException Rejection(string required) =>
+        new(
+            $"The required property '{required}' is null, which this patch can't store in a leaderless table or with "
+                + "your own idempotency key. Nothing was written. Use PatchAsync with Set."
+        );
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => JsonNode.Parse(json.Span)!.AsObject();
 
@@ -165,18 +223,64 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         }
     }
 
-    /// <summary>
-    /// Applies the change to the current row by compare-and-swap. Returns null if the row is gone, or if its table has
-    /// no leader and so takes no condition.
-    /// </summary>
-    private async Task<PutResult?> ReplaceAsync(
-        string key,
-        JsonObject before,
-        JsonObject after,
+    /// <summary>A required property that a merge patch would remove, which makes the row unreadable.</summary>
+    private async Task<string?> FindRemovedAsync(
+        JsonObject patch,
+        JsonObject wanted,
         WriteOptions options,
         CancellationToken cancellation
     )
     {
+        var nulls = RequiredNulls(patch, wanted, new(type)).ToList();
+        if (nulls.Exists(one => one.Parent == patch) && await HasColumnsAsync(options, cancellation) is true)
+        {
+            // A declared column keeps its null.
+            _ = nulls.RemoveAll(one => one.Parent == patch);
+        }
+
+        return nulls.Count > 0 ? nulls[0].Name : null;
+    }
+
+    /// <summary>Null if the definition may not be read. True for a missing table, where a patch fails.</summary>
+    private async Task<bool?> HasColumnsAsync(WriteOptions options, CancellationToken cancellation)
+    {
+        if (rows.Catalog is not { } tables)
+        {
+            return true;
+        }
+
+        try
+        {
+            // A leaderless table must stay writable while the cluster has no leader.
+            var read = RowUpdate.ReadBefore(options);
+            var definition =
+                await tables.GetAsync(rows.Name, read with { Consistency = Consistency.Local }, cancellation)
+                ?? await tables.GetAsync(rows.Name, read, cancellation);
+            return definition is not { Columns: null };
+        }
+        catch (RaftClusterException rejected) when (rejected.Problem is { Status: 403 })
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Applies the change to the current row by compare-and-swap. Returns null if the row is gone, or if its table has
+    /// no leader and so takes no condition. Never null if a patch would remove <paramref name="required"/>.
+    /// </summary>
+    private async Task<PutResult?> ReplaceAsync(
+        string key,
+        Func<JsonObject, JsonObject> change,
+        string? required,
+        WriteOptions options,
+        CancellationToken cancellation
+    )
+    {
+        if (required is not null && options.Idempotency.IsGiven)
+        {
+            throw Rejection(required);
+        }
+
         var isUnconditional = options.When == Precondition.None || options.When == Precondition.Exists;
         while ((await rows.GetAsync(key, RowUpdate.ReadBefore(options), cancellation)).Row is { } current)
         {
@@ -187,7 +291,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
                 Durability = options.Durability is Durability.Leader ? Durability.Quorum : options.Durability,
                 Lease = options.TimeToLive is null ? current.Lease : null,
             };
-            var row = MergePatch.Bytes(Overlay(Parse(current.Value), before, after, WarnOfLoss));
+            var row = MergePatch.Bytes(change(Parse(current.Value)));
             try
             {
                 var result = await rows.PutAsync(key, row, write, cancellation);
@@ -198,10 +302,19 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             }
             catch (RaftClusterException rejected) when (rejected.Problem is { Status: 400, Field: "If-Match" })
             {
-                return null;
+                return required is null ? null : throw Rejection(required);
             }
         }
 
-        return null;
+        if (required is null)
+        {
+            return null;
+        }
+
+        // An empty patch gets the usual result for a missing row, and can't damage one that was created since the read.
+        var missing = await rows.PatchAsync(key, MergePatch.Bytes([]), options, cancellation);
+        return missing is PutResult.Written or PutResult.Accepted
+            ? await ReplaceAsync(key, change, required, options, cancellation)
+            : missing;
     }
 }

@@ -145,7 +145,8 @@ public class TableClient<T>
     /// It finds the changes by comparing values, so prefer the overload that names them.
     /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
     /// keep what others have added to it since the read. A null in a dictionary is stored by compare-and-swap, which a
-    /// table without a leader rejects.
+    /// table without a leader rejects. So is the null of a required property that is not a declared column: in such a
+    /// table, or with your own idempotency key, it causes an <see cref="InvalidOperationException"/>.
     /// </remarks>
     /// <param name="read">The row, as it was read.</param>
     /// <param name="changed">The new value: a copy, or the row's own object after changes in place.</param>
@@ -181,7 +182,7 @@ public class TableClient<T>
             return PatchAsync(read.Key, changed, options, cancellation);
         }
 
-        return new TypedPatch<T>(Rows, _type).SendAsync(
+        return new TypedPatch<T>(Rows, TypedJson.WithRequired(_type)).SendAsync(
             read,
             baseline,
             changed,
@@ -204,7 +205,7 @@ public class TableClient<T>
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Rows.PatchAsync(key, MergePatch.Full(value, _type), options, cancellation);
+    ) => new TypedPatch<T>(Rows, TypedJson.WithRequired(_type)).SendAllAsync(key, value, options, cancellation);
 
     /// <summary>
     /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing

@@ -67,6 +67,8 @@ public abstract partial class AccountTests : NodeTests
         public bool Active { get; set; } = true;
 
         public List<Member>? Guests { get; set; }
+
+        public Member? Host { get; set; }
     }
 
     internal sealed record Line(string Sku, DateTimeOffset At)
@@ -77,7 +79,10 @@ public abstract partial class AccountTests : NodeTests
     }
 
     [JsonDerivedType(typeof(Card), "card")]
+    [JsonDerivedType(typeof(Cash), "cash")]
     internal record Payment(int Amount);
+
+    internal sealed record Cash(int Amount) : Payment(Amount);
 
     internal sealed record Card(int Amount) : Payment(Amount)
     {

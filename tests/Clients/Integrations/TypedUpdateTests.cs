@@ -243,17 +243,93 @@ public sealed class TypedUpdateTests : AccountTests
         }
     }
 
-    [Fact]
-    public async Task Dictionary_with_respelled_keys_warns_of_erased_fields()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Removing_a_respelled_key_keeps_the_other_entries(bool patches)
     {
-        await StoreAsync("{'paid':{'01':{'amount':5},'02':{'amount':5,'new':1}}}");
+        await StoreAsync("{'paid':{'01':{'amount':5,'new':1},'02':{'amount':5,'new':2}}}");
         using var log = new TelemetryTests.Log();
         using var client = Open(log);
         var table = client.Table("t", TypeOf<Dictionary<string, Dictionary<int, Payment>>>(JsonSerializerOptions.Web));
 
-        await table.UpdateAsync("1", _ => new() { ["paid"] = new() { [2] = new(5) } }, null, Cancellation);
+        await ChangeAsync(table, patches, _ => new() { ["paid"] = new() { [2] = new(5) } });
 
-        Assert.Contains(log.Lines, line => line.Contains("erases JSON fields", StringComparison.Ordinal));
+        Assert.Equal("{'paid':{'2':{'amount':5,'new':2}}}", await StoredAsync());
+        Assert.DoesNotContain(log.Lines, line => line.Contains("erases JSON fields", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Change_to_another_derived_type_keeps_unknown_fields(bool patches)
+    {
+        await StoreAsync("{'payment':{'$type':'card','amount':5,'new':1}}");
+
+        await ChangeAsync(Accounts, patches, one => one! with { Payment = new Cash(5) });
+
+        Assert.Contains("{'$type':'cash','amount':5,'new':1}", await StoredAsync(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Patch_stores_required_nulls(bool byKey)
+    {
+        await StoreAsync("{'plan':'a','active':true,'new':1}");
+        var members = Client.Table("t", AccountJson.Default.Member);
+        var row = (await members.GetAsync("1", null, Cancellation)).Row!;
+        var empty = new Member { Plan = null };
+
+        await PatchAsync(empty);
+        Assert.Equal("{'plan':null,'active':true,'new':1}", await StoredAsync());
+
+        await PatchAsync(empty with { Guests = [empty], Host = empty });
+        var stored = (await members.GetAsync("1", null, Cancellation)).Row!.Value;
+        Assert.Equal((empty, empty), (stored.Host, stored.Guests![0]));
+
+        await members.DeleteAsync("1", cancellation: Cancellation);
+        Assert.IsType<PutResult.NotFound>(await PatchAsync(empty));
+
+        Task<PutResult> PatchAsync(Member value) =>
+            byKey
+                ? members.PatchAsync("1", value, null, Cancellation)
+                : members.PatchAsync(row, value, null, Cancellation);
+    }
+
+    [Theory]
+    [InlineData("no columns")]
+    [InlineData("columns")]
+    [InlineData("leaderless")]
+    public async Task Patch_is_rejected_only_if_it_would_remove_a_required_null(string table)
+    {
+        const string Json = "{'plan':'a','host':{'plan':'b'}}";
+        var columns = new TableDefinition
+        {
+            Columns = [new Column("plan", ColumnType.Text).OrNull(), new("host", ColumnType.Object)],
+        };
+        await StoreAsync(
+            Json,
+            table switch
+            {
+                "columns" => columns,
+                "leaderless" => columns with { Leaderless = new(), Conflicts = ConflictRule.Merge },
+                _ => null,
+            }
+        );
+        var members = Client.Table("t", AccountJson.Default.Member);
+        var row = (await members.GetAsync("1", null, Cancellation)).Row!;
+        var options = table == "leaderless" ? null : new WriteOptions { Idempotency = Idempotency.Key("once") };
+
+        await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            members.PatchAsync(row, row.Value with { Host = new() { Plan = null } }, options, Cancellation)
+        );
+        var failed = await Record.ExceptionAsync(() =>
+            members.PatchAsync(row, row.Value with { Plan = null }, options, Cancellation)
+        );
+
+        Assert.Equal(table == "no columns" ? typeof(InvalidOperationException) : null, failed?.GetType());
+        Assert.Equal(failed is null ? "{'plan':null,'host':{'plan':'b'}}" : Json, await StoredAsync());
     }
 
     [Theory]
@@ -336,6 +412,16 @@ public sealed class TypedUpdateTests : AccountTests
 
         Assert.EndsWith("key is '1'.", failed.Message, StringComparison.Ordinal);
         Assert.Equal("$.active", failed.Path);
+    }
+
+    private static async Task ChangeAsync<T>(TableClient<T> table, bool patches, Func<T?, T> change)
+    {
+        var row = (await table.GetAsync("1", null, Cancellation)).Row!;
+        await (
+            patches
+                ? (Task)table.PatchAsync(row, change(row.Value), null, Cancellation)
+                : table.UpdateAsync("1", change, new() { ProtectUnknownFields = true }, Cancellation)
+        );
     }
 
     private RaftClusterClient Open(TelemetryTests.Log log) =>
