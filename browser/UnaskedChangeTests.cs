@@ -23,7 +23,7 @@ public sealed class UnaskedChangeTests
 
         await page.Locator("#term-n").FillAsync("");
         await stage.PressAsync("Save the definition");
-        await Expect(page.Locator("main .notice.bad")).ToContainTextAsync("placed");
+        await Expect(page.Locator("main .notice.bad")).ToContainTextAsync("sharded");
 
         await page.Locator("#term-n").FillAsync("3");
         await page.Locator("#term-ttl").FillAsync("1M");
