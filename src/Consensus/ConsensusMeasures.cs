@@ -39,6 +39,13 @@ public sealed class ConsensusMeasures
     /// <summary>The same for its replica of the leaderless tables.</summary>
     internal string? CorruptOnlyReplica { get; set; }
 
+    /// <inheritdoc cref="IConsensus.IsExpiryBlocked"/>
+    internal bool IsExpiryBlocked
+    {
+        get => field && CorruptOnlyRows is not null;
+        set;
+    }
+
     /// <summary>Describes the recent loss of a log segment in use, or a failed repair; null for none.</summary>
     internal string? LostLog { get; set; }
 

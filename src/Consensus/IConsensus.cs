@@ -8,11 +8,14 @@ namespace RaftCluster.Node.Consensus;
 /// </summary>
 public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, IClusterStatus
 {
-    /// <summary>
-    /// Whether this node is the only voter, and runs on corrupt rows. It exits if it can't apply an entry, so work that
-    /// can wait should propose none.
-    /// </summary>
-    bool HasCorruptRows => false;
+    /// <summary>Whether this node rejects proposals, because it is the only voter and its rows are corrupt.</summary>
+    bool IsReadOnly => false;
+
+    /// <summary>Whether this node is read-only, and so may have rows and locks that should have expired.</summary>
+    bool IsExpiryBlocked => false;
+
+    /// <summary>On a read-only node, sets <see cref="IsExpiryBlocked"/> until it accepts proposals again.</summary>
+    void ReportMissedExpiry() { }
 
     /// <summary>
     /// Hands the leadership over, if this node has it and another node can take it, and waits until that one leads.

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Hosting;
@@ -88,8 +89,6 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     public CancellationToken Withdrawn => Core.DiskWatch.Withdrawn;
 
-    public bool HasCorruptRows => _options.Measures.CorruptOnlyRows is not null;
-
     public bool IsSlow => Core.DiskWatch.IsSlow;
 
     /// <inheritdoc cref="ConfigurationWatch.Removed"/>
@@ -118,16 +117,27 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <summary>Serves one connection of another node to its end: the handler of the peer port.</summary>
     public Task ServePeerAsync(ConnectionContext connection) => _parts.Server.ServeAsync(connection);
 
+    // An only voter with corrupt rows must exit if it can't apply an entry, so even its own tasks add none. Probes
+    // pass, because a retry must still learn that its first attempt was applied.
+    public bool IsReadOnly => _options.Measures.CorruptOnlyRows is not null;
+
+    public bool IsExpiryBlocked => _options.Measures.IsExpiryBlocked;
+
+    public void ReportMissedExpiry() => _options.Measures.IsExpiryBlocked = IsReadOnly;
+
     public ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
         CancellationToken cancellation,
         bool deferred = false,
         ProposalOrigin? origin = null
-    ) => Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred, origin);
+    ) =>
+        IsReadOnly && !KeyProbe.IsProbe(transaction.Span)
+            ? new(new Proposal.Overloaded())
+            : Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred, origin);
 
     public ValueTask<bool> TryCommitAheadAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
-        Core.Proposer.TryCommitAheadAsync(transaction, Core.Progress, cancellation);
+        IsReadOnly ? new(false) : Core.Proposer.TryCommitAheadAsync(transaction, Core.Progress, cancellation);
 
     public ReadOnlyMemory<byte>? ReadCommitted(long index) => Core.Persistent.ReadCommitted(index);
 

@@ -51,10 +51,14 @@ internal sealed class PeerService(
     ValueTask<string?> IPeerHandler.TakeOverAsync(long term, CancellationToken token) =>
         core.Elector.TakeOverAsync(term, token);
 
-    ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(CancellationToken token) => core.ReadIndexAsync(token);
+    // Without a read index, learners can't serve expired rows as fresh either.
+    ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(CancellationToken token) =>
+        options.Measures.IsExpiryBlocked ? default : core.ReadIndexAsync(token);
 
     async ValueTask<ReadIndexReply?> IPeerHandler.RelayReadIndexAsync(CancellationToken token) =>
-        core.KnownLeader.Leader is { } leader && await core.ReadIndex.AskAsync(leader, token) is { } index
+        !options.Measures.IsExpiryBlocked
+        && core.KnownLeader.Leader is { } leader
+        && await core.ReadIndex.AskAsync(leader, token) is { } index
             ? new ReadIndexReply(index, LastIndex: index)
             : null;
 

@@ -109,6 +109,11 @@ internal sealed partial class Scrubber(
         options.Measures.CorruptOnlyRows = WhyWritesAreUnsafe(own);
         options.Measures.CorruptOnlyReplica = WhyWritesAreUnsafe(leaderless);
         options.Measures.Damage = damage?.Message;
+        if (options.Measures.CorruptOnlyRows is null)
+        {
+            options.Measures.IsExpiryBlocked = false;
+        }
+
         if (damage is null)
         {
             options.Measures.ScrubbedAt = time.GetUtcNow().ToUnixTimeMilliseconds();

@@ -14,6 +14,9 @@ internal abstract class GatedRead : RowsQuery, IAuthorizable
     /// <summary>The request's body, in case it must be forwarded to the leader.</summary>
     public virtual ReadOnlyMemory<byte> Body => default;
 
+    /// <summary>False for the definitions of tables, which never expire, and which an export needs.</summary>
+    public virtual bool DependsOnExpiry => true;
+
     /// <summary>Responds from a view that was taken after the gate opened, and disposes the view.</summary>
     public abstract ValueTask RespondAsync(RequestContext request, IRowReader view);
 }

@@ -100,6 +100,7 @@ internal sealed class NodeSession(NodeServices node)
                     LeaseResponse.NotLeader => null,
                     LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
                     _ => new Result.Rejected(LeaseChecks.Absent(id)),
-                }
+                },
+            readsLeases: true
         );
 }

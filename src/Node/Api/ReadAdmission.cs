@@ -76,6 +76,16 @@ internal static class ReadAdmission
         return gateResult;
     }
 
+    /// <summary>The error for a read that promises freshness while leases can't expire; otherwise null.</summary>
+    public static Problem? CheckExpiry(NodeServices node, ReadConsistency level = ReadConsistency.Linearizable) =>
+        level is ReadConsistency.Linearizable or ReadConsistency.Bounded && node.Consensus.IsExpiryBlocked
+            ? new Problem(
+                ProblemCode.TooFewCopies,
+                "the only voter's rows are corrupt, so it can't remove expired rows and locks. Export the rows with "
+                    + "'local' consistency (serializable in etcd) before you stop the node: see docs/operate/damage.md"
+            )
+            : null;
+
     /// <summary>Admits a read for which the gate has opened.</summary>
     /// <returns>
     /// An error if the client's session token names a revision that the cluster has lost, or if the read requests a
@@ -147,7 +157,7 @@ internal static class ReadAdmission
             is not ReadGateResult.Open
                 and var closed
             ? Rejection(closed, request.Options)
-            : null;
+            : CheckExpiry(request.Node, request.Options.Consistency);
 
     /// <summary>Waits until this node has applied every acknowledged write; returns the error if it can't.</summary>
     public static async ValueTask<Problem?> CatchUpAsync(RequestContext request, Deadline deadline) =>

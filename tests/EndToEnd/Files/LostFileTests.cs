@@ -98,21 +98,30 @@ public sealed class LostFileTests : ClusterTests
     }
 
     [Fact, Long]
-    public async Task Leases_of_a_corrupt_store_are_renewed_and_expire()
+    public async Task Corrupt_store_rejects_fresh_reads_while_an_expiry_is_due()
     {
         var learner = await Cluster.JoinAsync(Only, "--promote", "never");
-        var lease = (await Only.Client.SendAsync(HttpMethod.Post, "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty(
-            "id"
-        );
-        Assert.Equal(201, (await Only.Client.SendAsync(HttpMethod.Put, "/v1/kv/code?ttl=8s", "1")).Status);
+        var (file, saved) = (Path.Combine(Data, "store", "CURRENT"), Path.Combine(Cluster.Folder, "saved"));
+        Assert.Equal(201, (await Only.Client.SendAsync(HttpMethod.Put, "/v1/kv/code?ttl=10s", "1")).Status);
 
-        File.Delete(Path.Combine(Data, "store", "CURRENT"));
+        File.Move(file, saved);
 
         await Only.SaysAsync("(scrub) found");
+        await Eventually.HoldsAsync("the row is due", async () => (await Only.Client.GetAsync("code")).Status != 200);
+        foreach (var client in new[] { Only.Client, learner.Client })
+        {
+            Assert.Equal("too-few-copies", (await client.GetAsync("code")).Code);
+            Assert.Equal("too-few-copies", (await client.SendAsync(HttpMethod.Get, "/v1/leases", null)).Code);
+            Assert.Equal("too-few-copies", (await client.PutAsync("a", "1")).Code);
+            Assert.Equal(200, (await client.SendAsync(HttpMethod.Get, "/v1/tables", null)).Status);
+            Assert.Equal(
+                200,
+                (await client.SendAsync(HttpMethod.Get, "/v1/kv/code", null, ("Raft-Consistency", "local"))).Status
+            );
+        }
+
+        File.Move(saved, file);
         await Eventually.HoldsAsync("the row expires", async () => (await Only.Client.GetAsync("code")).Status == 404);
-        Assert.Equal(200, (await Only.Client.SendAsync(HttpMethod.Put, $"/v1/leases/{lease}", body: null)).Status);
-        Assert.Equal("too-few-copies", (await Only.Client.PutAsync("a", "1")).Code);
-        Assert.Equal("too-few-copies", (await learner.Client.PutAsync("a", "1")).Code);
     }
 
     [Fact, Long]

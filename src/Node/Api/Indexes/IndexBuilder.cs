@@ -270,8 +270,7 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     private async Task<bool> ProposeAsync(Operation step, CancellationToken cancellation)
     {
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of(step));
-        return !node.Consensus.HasCorruptRows
-            && DiskSpaceChecks.Reject(node, transaction) is null
+        return DiskSpaceChecks.Reject(node, transaction) is null
             && await node.Consensus.ProposeAsync(transaction, Durability.Quorum, cancellation) is Proposal.Done;
     }
 

@@ -76,6 +76,8 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
 /// <summary>Reads one index of a table, or all of them if the name is null.</summary>
 internal sealed class IndexLookup(string table, string? name) : Lookup
 {
+    public override bool DependsOnExpiry => false;
+
     public static List<SizedIndex> Read(IRowReader rows, string table, long revision) =>
         [.. TableIndex.Of(rows, table, revision).Select(index => new SizedIndex(index, rows.SizeOf(index.Entries)))];
 

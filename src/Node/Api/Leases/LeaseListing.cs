@@ -78,7 +78,7 @@ internal static class LeaseListing
         request.Caller is { } caller
         && (caller.Require(Right.Read) ?? RequestAccess.CheckLeaseList(caller)) is { } forbidden
             ? request.RejectAsync(forbidden)
-            : LeaderPath.RunAsync(request, decide);
+            : LeaderPath.RunAsync(request, decide, readsLeases: true);
 
     private static ListedLease Listed(NodeServices node, Row row)
     {

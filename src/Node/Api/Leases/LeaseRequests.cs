@@ -15,6 +15,12 @@ internal static class LeaseRequests
     /// <summary>The maximum number of a lease's rows that are listed.</summary>
     public const int MaxRows = 1000;
 
+    public static Problem RenewalBlocked { get; } =
+        new(
+            ProblemCode.TooFewCopies,
+            "the only voter's rows are corrupt, so it can't renew this lease: see docs/operate/damage.md"
+        );
+
     /// <summary>Renews a lease for its full TTL, counted from before the request reached the leader.</summary>
     public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
         RequestAccess.CheckLeaseUse(request, LeaseUse.Renew, id) is { } forbidden
@@ -32,7 +38,8 @@ internal static class LeaseRequests
             : LeaderPath.RunAsync(
                 request,
                 async (request, cancellation) =>
-                    ReadResult(request, id, await request.Node.Leases.GetAsync(id, cancellation))
+                    ReadResult(request, id, await request.Node.Leases.GetAsync(id, cancellation)),
+                readsLeases: true
             );
 
     /// <summary>
@@ -41,6 +48,17 @@ internal static class LeaseRequests
     /// </summary>
     public static async Task<LeaseResponse[]> RenewAsync(NodeServices node, long[] ids, CancellationToken cancellation)
     {
+        if (node.Consensus.IsReadOnly)
+        {
+            return await Task.WhenAll(
+                ids.Select(async id =>
+                    node.Sites.RenewalOf(id) is null
+                        ? await node.Leases.KeepAliveAsync(id, cancellation)
+                        : new LeaseResponse.Blocked()
+                )
+            );
+        }
+
         var responses = await node.Leases.KeepAliveAsync(ids, cancellation);
         return await Task.WhenAll(ids.Select((id, at) => ShareRenewalAsync(node, id, responses[at], cancellation)));
     }
@@ -102,6 +120,7 @@ internal static class LeaseRequests
             LeaseResponse.NotLeader => null,
             LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
             LeaseResponse.NoSpace full => Reject(full),
+            LeaseResponse.Blocked => new Result.Rejected(RenewalBlocked),
             LeaseResponse.Ending => new Result.Rejected(LeaseChecks.Absent(id, "it has expired, and is being revoked")),
             _ => new Result.Rejected(LeaseChecks.Absent(id)),
         };

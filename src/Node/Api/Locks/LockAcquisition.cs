@@ -318,6 +318,8 @@ internal sealed class LockAcquisition : Write, IDisposable
                 return Held(held, alive.Ttl, revision);
             case LeaseResponse.Absent when _request.IsReplayed:
                 return RejectLost(held.Fence);
+            case LeaseResponse.Blocked:
+                return OutcomeUnknown(LeaseRequests.RenewalBlocked.Detail);
             case var _ when deadline.IsExpired:
                 return OutcomeUnknown(
                     "the node could not confirm in time that the lock is still held: the same owner may retry"

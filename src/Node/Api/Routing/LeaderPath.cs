@@ -14,18 +14,26 @@ internal static class LeaderPath
     /// </param>
     /// <param name="isIdempotent">Whether it may be forwarded again when its outcome is unknown.</param>
     /// <param name="isRenewal">Whether it renews leases, and so must not wait for a slow entry.</param>
+    /// <param name="readsLeases">Whether it reports which leases are alive.</param>
     public static async ValueTask RunAsync(
         RequestContext request,
         Func<RequestContext, CancellationToken, ValueTask<Result?>> decide,
         ReadOnlyMemory<byte> body = default,
         bool isIdempotent = true,
-        bool isRenewal = false
+        bool isRenewal = false,
+        bool readsLeases = false
     )
     {
         request.AllowRetries(isIdempotent ? RetrySafety.Idempotent : RetrySafety.OwnKey);
         using var deadline = request.StartDeadline();
         for (var tries = 0; ; tries++)
         {
+            if ((isRenewal || readsLeases) && ReadAdmission.CheckExpiry(request.Node) is { } overdue)
+            {
+                await request.RejectAsync(isRenewal ? LeaseRequests.RenewalBlocked : overdue);
+                return;
+            }
+
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             var isReady = leads && (!isRenewal || await request.Node.Leases.RenewsAsync(deadline.Token));
             var result = isReady

@@ -25,6 +25,11 @@ internal static class ReadPath
             return request.RespondAsync(new Result.NotLeader());
         }
 
+        if (read.DependsOnExpiry && ReadAdmission.CheckExpiry(request.Node, request.Options.Consistency) is { } overdue)
+        {
+            return request.RejectAsync(overdue);
+        }
+
         // A read that has nothing to wait for needs no deadline, and avoids the cost of an async method.
         return ReadAdmission.TryAdmitImmediately(request, read)
             ? read.RespondAsync(request, request.ReadRows())

@@ -6,6 +6,8 @@ namespace RaftCluster.Node.Api;
 
 internal sealed class TableLookup(string table) : Lookup
 {
+    public override bool DependsOnExpiry => false;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Read) ?? RequestAccess.CheckTable(caller, table);
 
@@ -31,6 +33,8 @@ internal sealed class TableLookup(string table) : Lookup
 /// <summary>Lists all tables, the built-in one first.</summary>
 internal sealed class TableListing : Lookup
 {
+    public override bool DependsOnExpiry => false;
+
     /// <summary>Lists the tables as they were at this time; null to use the request's revision.</summary>
     public DateTimeOffset? At { get; init; }
 

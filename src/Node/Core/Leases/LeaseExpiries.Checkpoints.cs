@@ -21,6 +21,8 @@ internal sealed partial class LeaseExpiries
 
     public bool IsWithdrawing(long id) => _withdrawing.Contains(id);
 
+    public bool MayBeSaved(long id) => _leases.TryGetValue(id, out var lease) && lease.MayBeSaved;
+
     /// <summary>Takes a lease over from an earlier leader, unless it was kept alive since.</summary>
     /// <param name="deadline">Its saved deadline; null for none.</param>
     /// <param name="grace">

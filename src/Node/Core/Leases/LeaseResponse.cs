@@ -20,6 +20,9 @@ public abstract record LeaseResponse
     /// <param name="Why">What the disk lacks.</param>
     public sealed record NoSpace(string Why) : LeaseResponse;
 
+    /// <summary>It was not renewed, because that needs a log entry, and the only voter's rows are corrupt.</summary>
+    public sealed record Blocked : LeaseResponse;
+
     /// <summary>
     /// The request should be tried again. This node does not lead, or could not confirm its leadership in time. A
     /// renewal that writes shared rows also gets this if its proposal has failed or has an unknown outcome, or if the

@@ -39,8 +39,11 @@ public sealed partial class LeaseService
             ? TimeSpan.FromMilliseconds(ms) - tenure.ClockOffset
             : null;
 
+    /// <summary>Whether a renewal would have to withdraw a saved deadline, which a read-only node can't do.</summary>
+    private bool IsRenewalBlocked(Tenure tenure, long id) => _consensus.IsReadOnly && tenure.Expiries.MayBeSaved(id);
+
     /// <summary>
-    /// Waits until the log has no deadline for these leases, the tenure ends, or the caller gives up.
+    /// Waits until the log has no deadline for these leases, no entry can be added, or the caller gives up.
     /// </summary>
     private async ValueTask WithdrawAsync(Tenure tenure, long[] ids, CancellationToken cancellation)
     {
@@ -49,7 +52,7 @@ public sealed partial class LeaseService
             Task checkpoint;
             lock (_gate)
             {
-                if (!Leads(tenure) || !ids.Any(tenure.Expiries.IsWithdrawing))
+                if (!Leads(tenure) || _consensus.IsReadOnly || !ids.Any(tenure.Expiries.IsWithdrawing))
                 {
                     return;
                 }
@@ -79,7 +82,11 @@ public sealed partial class LeaseService
                 timer.Change(CheckpointInterval, Timeout.InfiniteTimeSpan);
             }
 
-            if (SavesDeadlines && NextCheckpoint(tenure, saves) is { } checkpoint)
+            if (_consensus.IsReadOnly)
+            {
+                SkipCheckpoint(tenure);
+            }
+            else if (SavesDeadlines && NextCheckpoint(tenure, saves) is { } checkpoint)
             {
                 if (!await TryCommitAsync(tenure, checkpoint))
                 {
@@ -98,6 +105,20 @@ public sealed partial class LeaseService
         {
             Volatile.Write(ref isDue, true);
             _ = tenure.CheckpointRequests.Writer.TryWrite(true);
+        }
+    }
+
+    private void SkipCheckpoint(Tenure tenure)
+    {
+        lock (_gate)
+        {
+            tenure.SignalCheckpoint();
+
+            // Expiry may still wait for the site's id, which needs an entry too.
+            if (!tenure.IsExpiring && tenure.Expiries.Next <= Now)
+            {
+                _consensus.ReportMissedExpiry();
+            }
         }
     }
 

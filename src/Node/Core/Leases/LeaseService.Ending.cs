@@ -207,6 +207,10 @@ public sealed partial class LeaseService
                 leases.ForEach(lease => tenure.Ended(lease.Id, lease.Created));
             }
         }
+        else
+        {
+            _consensus.ReportMissedExpiry();
+        }
 
         // If earlier steps have removed rows, a rejection no longer means that nothing was applied, so Conclude turns
         // it into an unknown outcome. NoSpace stays as it is, because the callers then try smaller steps.

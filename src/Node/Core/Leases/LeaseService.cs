@@ -108,7 +108,13 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         LeaseResponse?[] failures;
         lock (_gate)
         {
-            failures = Array.ConvertAll(ids, id => tenure.Expiries.KeepAlive(id, from) ? null : Missing(tenure, id));
+            failures = Array.ConvertAll(
+                ids,
+                id =>
+                    IsRenewalBlocked(tenure, id) ? new LeaseResponse.Blocked()
+                    : tenure.Expiries.KeepAlive(id, from) ? null
+                    : Missing(tenure, id)
+            );
         }
 
         await WithdrawAsync(tenure, ids, cancellation);
@@ -118,9 +124,9 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
 
         LeaseResponse Respond(long id, LeaseResponse? failure) =>
-            Leads(tenure) && !tenure.Expiries.IsWithdrawing(id)
-                ? failure ?? Describe(tenure, id)
-                : new LeaseResponse.NotLeader();
+            IsRenewalBlocked(tenure, id) ? new LeaseResponse.Blocked()
+            : Leads(tenure) && !tenure.Expiries.IsWithdrawing(id) ? failure ?? Describe(tenure, id)
+            : new LeaseResponse.NotLeader();
     }
 
     /// <summary>
@@ -222,10 +228,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             // Loading reads all leases, so it runs on the thread pool.
             await Task.Run(() => ServeAsync(tenure), CancellationToken.None);
         }
-        catch (StorageException failed)
+        catch (StorageException failed) when (_consensus.TryContain(failed))
         {
-            // Even the only voter exits, because it would go on serving rows and locks that have expired.
-            _fail(failed);
+            // The deadlines are lost with the tenure, so any lease may be overdue from now on.
+            _consensus.ReportMissedExpiry();
+            throw;
         }
         finally
         {
@@ -271,6 +278,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
         // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
         await WaitForSiteId(tenure.Cancellation);
+        tenure.IsExpiring = true;
         await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure));
     }
 

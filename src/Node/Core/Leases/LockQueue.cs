@@ -105,7 +105,7 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                 holder.Since,
                 revision
             ),
-            LeaseResponse.NotLeader => new LockWaitResult.NotLeader(),
+            LeaseResponse.NotLeader or LeaseResponse.Blocked => new LockWaitResult.NotLeader(),
             _ => new LockWaitResult.Lost(),
         };
 

@@ -48,6 +48,9 @@ internal sealed class Tenure(long term)
     /// <summary>When the service's expiry timer is set to go off; null when it is not set.</summary>
     public TimeSpan? TimerDueAt { get; set; }
 
+    /// <summary>Whether the loops that end expired leases have started.</summary>
+    public bool IsExpiring { get; set; }
+
     /// <summary>Cancelled when the node no longer leads in this term.</summary>
     public CancellationToken Cancellation => _ended.Token;
 

@@ -67,6 +67,10 @@ internal sealed class EtcdReads(
                 return null;
             }
         }
+        else if (ReadAdmission.CheckExpiry(call.Node) is { } overdue)
+        {
+            return EtcdRejections.Of(overdue);
+        }
 
         if (await session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
         {

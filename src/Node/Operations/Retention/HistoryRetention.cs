@@ -172,7 +172,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
     private async ValueTask<TimeSpan> ProposeCompactionAsync()
     {
-        if (_consensus.HasCorruptRows || FindNewFloor() is not { } floor)
+        if (FindNewFloor() is not { } floor)
         {
             return CheckInterval;
         }

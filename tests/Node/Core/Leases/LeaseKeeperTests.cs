@@ -34,21 +34,38 @@ public sealed partial class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task Corruption_that_prevents_expiry_stops_even_the_only_voter()
+    public async Task Unreadable_leases_block_fresh_reads_on_the_only_voter()
     {
         using var tasks = new TestTasks();
         tasks.Owner.TryContain = _ => true;
         await using var leader = await Leader.StartAsync();
+        leader.Consensus.ContainsCorruption = leader.Consensus.IsReadOnly = true;
         var corrupt = new StorageException("rows", StorageFault.Corrupt, "a block is corrupt");
-        var failed = new TaskCompletionSource<StorageException>(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var leases = new LeaseService(leader.Consensus, leader.Store, leader.Time, failed.SetResult)
+        List<StorageException> exits = [];
+        await using (var leases = new LeaseService(leader.Consensus, leader.Store, leader.Time, exits.Add))
         {
-            WaitForSiteId = _ => Task.FromException(corrupt),
-        };
+            leases.WaitForSiteId = _ => Task.FromException(corrupt);
+            leases.Start();
+            await Eventually.HoldsAsync("expiry is blocked", () => leader.Consensus.IsExpiryBlocked);
+        }
 
-        leases.Start();
+        Assert.Empty(exits);
+    }
 
-        Assert.Same(corrupt, await failed.Task.WaitAsync(Cancellation));
+    [Fact]
+    public async Task Read_only_node_rejects_just_the_renewals_that_need_an_entry()
+    {
+        await using var leader = await Leader.StartAsync(stateVersion: 9);
+        var saved = await leader.GrantAsync();
+        await leader.CountAsync(LeaseService.CheckpointInterval);
+        var unsaved = await leader.GrantAsync();
+        leader.Consensus.IsReadOnly = true;
+
+        var responses = await leader.Keeper.KeepAliveAsync([saved, unsaved], Cancellation);
+
+        Assert.Equal<LeaseResponse>([new LeaseResponse.Blocked(), new LeaseResponse.Alive(Term, Term)], responses);
+        Assert.Equal(Term - LeaseService.CheckpointInterval, leader.Keeper.Peek(saved));
+        Assert.False(leader.Consensus.IsExpiryBlocked);
     }
 
     [Fact]

@@ -149,8 +149,7 @@ public sealed class BackupSource(
     /// </summary>
     internal async Task AdvanceLogAsync(TimeSpan wait, CancellationToken token)
     {
-        // An only voter with corrupt rows exits if it can't apply an entry.
-        if (consensus.HasCorruptRows || new TableRouter(store).Leaderless.Count == 0)
+        if (new TableRouter(store).Leaderless.Count == 0)
         {
             return;
         }

@@ -145,7 +145,8 @@ internal sealed class EtcdLeaseService(
     public async ValueTask<Reply> ListAsync(EtcdCall call, LeaseLeasesRequest request)
     {
         // ConfirmAsync waits until this node has all acknowledged writes, so that the list is linearizable.
-        if ((call.CheckRight(Right.Read) ?? await reads.ConfirmAsync(call)) is { } error)
+        var rejection = call.CheckRight(Right.Read) ?? EtcdRejections.OfAny(ReadAdmission.CheckExpiry(call.Node));
+        if ((rejection ?? await reads.ConfirmAsync(call)) is { } error)
         {
             return error;
         }

@@ -241,19 +241,20 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
             return LeaderCalls.ForwardToLeader;
         }
 
-        // Report the TTLs up to the first lease that was rejected for lack of disk space. A TTL of 0 tells the client
-        // that the lease has ended.
+        // Report the TTLs up to the first lease that was rejected. A TTL of 0 means that the lease has ended.
         long[] ttls =
         [
             .. responses
-                .TakeWhile(static response => response is not LeaseResponse.NoSpace)
+                .TakeWhile(static response => response is not (LeaseResponse.NoSpace or LeaseResponse.Blocked))
                 .Select(static response =>
                     response is LeaseResponse.Alive alive ? EtcdLeaseService.Seconds(alive.Ttl) : 0
                 ),
         ];
         if (ttls is not [var first, .. var more])
         {
-            return EtcdStatus.NoSpace;
+            return responses[0] is LeaseResponse.Blocked
+                ? EtcdRejections.Of(LeaseRequests.RenewalBlocked)
+                : EtcdStatus.NoSpace;
         }
 
         return Reply.Of(

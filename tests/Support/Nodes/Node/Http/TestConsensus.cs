@@ -100,6 +100,12 @@ internal sealed partial class TestConsensus(
 
     public bool TryContain(StorageException failed) => ContainsCorruption;
 
+    public bool IsReadOnly { get; set; }
+
+    public bool IsExpiryBlocked { get; private set; }
+
+    public void ReportMissedExpiry() => IsExpiryBlocked = IsReadOnly;
+
     public ulong? SessionNonce { get; set; } = 0;
 
     /// <summary>The highest state version that <see cref="AllowAsync"/> allows.</summary>
