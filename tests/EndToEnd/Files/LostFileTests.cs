@@ -163,7 +163,7 @@ public sealed class LostFileTests : ClusterTests
         await WriteAsync();
         await Only.StopAsync();
 
-        await SweptCluster.RecoverAsync([Only], "--skip-entry", $"{entry}:{revisions}");
+        await SweptCluster.RecoverAsync([Only], "--skip-entry", $"{entry}:{revisions}", "--accept-empty-tables");
 
         Only.Start();
         await new KnownRows().WriteAsync(Only, "after");
