@@ -30,9 +30,8 @@ public sealed record ConsensusOptions
     /// <summary>The members as the operator has specified them for this start.</summary>
     internal ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
 
-    /// <summary>Gets this cluster's committed configuration from each node at <c>--join</c> that has a leader.</summary>
-    internal Func<Task<ConfigurationAt[]>> ListMembersAtJoin { get; init; } =
-        static () => Task.FromResult<ConfigurationAt[]>([]);
+    /// <summary>Asks each node at <c>--join</c> which member of this cluster it is; null if it does not say.</summary>
+    internal Func<IEnumerable<Task<Member?>>> IdentifyAtJoin { get; init; } = static () => [];
 
     internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 

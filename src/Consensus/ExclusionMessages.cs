@@ -21,9 +21,9 @@ internal static class ExclusionMessages
         + "(docs/operate/members.md)";
 
     public static string Unconfirmed(string caller) =>
-        $"this node rejects {caller}, which may be a clone: no known member confirms its address. If it is the real "
-        + $"{caller}, restart this node with the current addresses in --members, or once with "
-        + "--strict-addresses=false (docs/operate/members.md)";
+        $"this node rejects {caller}, which may be a clone: no known member confirms its address. If the cluster "
+        + $"added or moved {caller} while this node was away, restart this node with the current --members or --join. "
+        + AllowMove;
 
     public static string AllowMove =>
         "If the running voters that have kept their addresses are not a majority, and you mean to move the cluster, "

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.EndToEnd.Writing;
 using ExitCode = RaftCluster.Node.ExitCode;
@@ -138,6 +139,47 @@ public sealed class CloneTests : ClusterTests
         Assert.Equal(201, (await told.Client.PutAsync("a", "1")).Status);
     }
 
+    [Fact, Long]
+    public async Task Join_confirms_a_move_while_the_cluster_has_no_leader()
+    {
+        var (mover, witness, absent) = (Cluster.Nodes[0], Cluster.Nodes[1], Cluster.Nodes[2]);
+        Assert.Equal(201, (await mover.Client.PutAsync("a", "1", ("Raft-Durability", "all"))).Status);
+        await TestCluster.KillAsync([mover, absent]);
+        var copy = Copy(mover);
+        var members = MembersOf([copy, witness.Settings, absent.Settings]);
+        var moved = new NodeProcess(copy with { Members = members });
+        await witness.KillAsync();
+        var informed = new NodeProcess(witness.Settings with { Members = members });
+        Cluster.Replace(mover, moved);
+        Cluster.Replace(witness, informed);
+        moved.Start();
+        informed.Start();
+        await moved.ReadyAsync();
+        await RequireViewAsync(
+            moved,
+            "the move is committed",
+            view => Lists(view) && (long)view["configurationIndex"]! <= (long)view["commitIndex"]!
+        );
+        await informed.KillAsync();
+        await RequireViewAsync(moved, "it has no leader", view => view["leader"] is null);
+
+        var told = new NodeProcess(absent.Settings with { Join = copy.Http, Options = ["--strict-addresses"] });
+        Cluster.Replace(absent, told);
+        told.Start();
+
+        await told.ReadyAsync();
+        await RequireViewAsync(told, "it has learned the move", Lists);
+
+        bool Lists(JsonNode view) => view["members"]!.AsArray().Any(one => $"{one!["peer"]}" == $"{copy.Peer}");
+    }
+
+    private static Task RequireViewAsync(NodeProcess node, string what, Func<JsonNode, bool> holds) =>
+        Eventually.HoldsAsync(
+            what,
+            async () =>
+                holds(JsonNode.Parse((await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Text)!)
+        );
+
     private static async Task RequireRemedyAsync(NodeProcess node)
     {
         const string Remedy = "--strict-addresses=false";
@@ -175,14 +217,13 @@ public sealed class CloneTests : ClusterTests
         var expected = Cluster.Nodes.Select(node => $"{node.Id}={node.Settings.Url}/{node.Settings.Peer}").ToHashSet();
         foreach (var node in Cluster.Nodes)
         {
-            await Eventually.HoldsAsync(
+            await RequireViewAsync(
+                node,
                 $"{node.Id} lists the right addresses",
-                async () =>
-                {
-                    var status = await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null);
-                    var members = System.Text.Json.Nodes.JsonNode.Parse(status.Text)!["members"]!.AsArray();
-                    return expected.SetEquals(members.Select(one => $"{one!["id"]}={one["url"]}/{one["peer"]}"));
-                }
+                view =>
+                    expected.SetEquals(
+                        view["members"]!.AsArray().Select(one => $"{one!["id"]}={one["url"]}/{one["peer"]}")
+                    )
             );
         }
     }

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// clone, and a timeout means a rejection. Outgoing connections go only to known addresses, and need no such check.
 /// </summary>
 /// <remarks>
-/// The caller's own log can't prove a move: clones in an isolated network can commit exactly the same entries.
+/// The caller's own log can't prove a move or an addition: isolated clones can commit exactly the same entries.
 /// </remarks>
 internal sealed partial class AddressGate(
     ConsensusOptions options,
@@ -33,7 +33,7 @@ internal sealed partial class AddressGate(
     private readonly long _startedAt = time.GetTimestamp();
     private readonly Lock _gate = new();
     private volatile Rejections? _rejections;
-    private Task<ConfigurationAt[]>? _joinLists;
+    private Task<MembersReport?[]>? _joinReports;
     private long _joinAskedAt;
 
     /// <summary>Why the option keeps a node without a leader waiting, and the remedy; null if it does not.</summary>
@@ -106,7 +106,7 @@ internal sealed partial class AddressGate(
         async Task<bool> IsConfirmedAsync()
         {
             var findsLeader = own.HasLeader;
-            var listed = members.Current.Members.Where(one => !one.IsReplica).Select(one => one.Member).ToList();
+            var listed = members.Current.Members.Where(one => !one.IsReplica).Select(one => one.Member);
             await foreach (
                 var response in Task.WhenEach(listed.Where(one => one.Id != options.Self.Id).Select(AskAsync))
             )
@@ -129,13 +129,8 @@ internal sealed partial class AddressGate(
                 return false;
             }
 
-            // Mere additions need no witness: this node serves the members that have committed them anyway.
-            return listed.TrueForAll(claim.Lists)
-                || options.SpecifiedAddresses.Any(caller.Advertises)
-                || Array.Exists(
-                    await ListAtJoinAsync(),
-                    list => Confirms(new(list.Index, Committed: default, MembersReport.HashesOf(list.Configuration)))
-                );
+            return options.SpecifiedAddresses.Any(caller.Advertises)
+                || Array.Exists(await AskAtJoinAsync(), report => report is not null && Confirms(report));
         }
 
         // Reports leave out the read replicas, so one of those only has to agree about the other members.
@@ -155,18 +150,25 @@ internal sealed partial class AddressGate(
     }
 
     // A rejected leader calls again with each heartbeat, so the checks share their requests.
-    private Task<ConfigurationAt[]> ListAtJoinAsync()
+    private Task<MembersReport?[]> AskAtJoinAsync()
     {
         lock (_gate)
         {
-            if (_joinLists is null || (_joinLists.IsCompleted && time.GetElapsedTime(_joinAskedAt) >= _joinInterval))
+            if (
+                _joinReports is null
+                || (_joinReports.IsCompleted && time.GetElapsedTime(_joinAskedAt) >= _joinInterval)
+            )
             {
                 _joinAskedAt = time.GetTimestamp();
-                _joinLists = options.ListMembersAtJoin();
+                _joinReports = Task.WhenAll(options.IdentifyAtJoin().Select(ReportOfAsync));
             }
 
-            return _joinLists;
+            return _joinReports;
         }
+
+        // The handshake checks the cluster's id, and reports a committed configuration even without a leader.
+        async Task<MembersReport?> ReportOfAsync(Task<Member?> identifying) =>
+            await identifying is { } node && node.Id != options.Self.Id ? (await AskAsync(node)).Report : null;
     }
 
     private void RecordRejection(string caller, long ownIndex)

@@ -280,18 +280,15 @@ internal static partial class ClusterJoin
         return CheckCluster(options, folder, await ListAllAsync(client, options.Join, CancellationToken.None));
     }
 
-    /// <inheritdoc cref="ConsensusOptions.ListMembersAtJoin"/>
-    public static async Task<ConfigurationAt[]> ListCommittedAsync(NodeOptions options, ClusterConfiguration known)
-    {
-        using var client = new MembersClient(options.Security, () => known.Members.Select(one => one.Member));
-        var lists = await ListAllAsync(client, options.Join.Remove(options.Http), CancellationToken.None);
-        return
-        [
-            .. lists
-                .Where(list => list.Members.Committed && list.Members.Id == options.ClusterId)
-                .Select(list => list.Members.ToConfiguration()),
-        ];
-    }
+    /// <inheritdoc cref="ConsensusOptions.IdentifyAtJoin"/>
+    public static IEnumerable<Task<Member?>> Identify(NodeOptions options, ClusterConfiguration known) =>
+        options
+            .Join.Remove(options.Http)
+            .Select(async url =>
+            {
+                using var client = new MembersClient(options.Security, () => known.Members.Select(one => one.Member));
+                return await client.IdentifyAsync(url, options.ClusterId, _checkTimeout);
+            });
 
     /// <summary>One node of the right cluster suffices, because another cluster may reuse a former address.</summary>
     private static StartFault? CheckCluster(

@@ -125,7 +125,7 @@ internal sealed partial class NodeHost(
                     OnReplacement = step =>
                         BackgroundTasks.StartJob("audit of a replacement", () => RecordAsync(audit, step)),
                     ScrubInterval = options.ScrubInterval,
-                    ListMembersAtJoin = () => ClusterJoin.ListCommittedAsync(options, storage.Newest.Configuration),
+                    IdentifyAtJoin = () => ClusterJoin.Identify(options, storage.Newest.Configuration),
                 },
                 storage,
                 logging,

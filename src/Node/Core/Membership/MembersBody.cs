@@ -166,6 +166,20 @@ internal sealed record JoinBody(
     bool? Self = null
 );
 
+/// <summary>The fields of <c>GET /v1/cluster</c> that identify the responding node.</summary>
+internal sealed record NodeViewBody(string? Id, string? Node, IReadOnlyList<NodeViewBody.Entry?>? Members)
+{
+    /// <returns>Null if the node does not list itself with valid addresses.</returns>
+    public Member? ToMember() =>
+        Members?.FirstOrDefault(one => one?.Id == Node) is { Id: not null, Url: not null, Peer: not null } own
+        && Addresses.ReadUrl(own.Url, out var url) is null
+        && Addresses.ReadPeer(own.Peer, out var peer) is null
+            ? new Member(own.Id, url, peer)
+            : null;
+
+    internal sealed record Entry(string? Id, string? Url, string? Peer);
+}
+
 /// <summary>The fields of an error response that a calling node reads.</summary>
 internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable);
 
@@ -176,5 +190,6 @@ internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable)
 )]
 [JsonSerializable(typeof(MembersBody))]
 [JsonSerializable(typeof(JoinBody))]
+[JsonSerializable(typeof(NodeViewBody))]
 [JsonSerializable(typeof(ProblemBody))]
 internal sealed partial class MembersJson : JsonSerializerContext;

@@ -88,6 +88,33 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
     public Task<MembersReply> ListAsync(Uri url, CancellationToken token, string wait = "2s") =>
         SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
 
+    /// <summary>Asks a node for its own entry among the members, which needs no leader.</summary>
+    /// <returns>Null if no member of that cluster responds in time.</returns>
+    public async Task<Member?> IdentifyAsync(Uri url, ulong clusterId, TimeSpan timeout)
+    {
+        try
+        {
+            using var expiry = new CancellationTokenSource(timeout);
+            using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(security.AddressOf(url), "/v1/cluster"));
+            security.Authorize(request);
+            using var response = await _http.SendAsync(request, expiry.Token);
+            var bytes = await response.EnsureSuccessStatusCode().Content.ReadAsByteArrayAsync(expiry.Token);
+            var view = JsonSerializer.Deserialize(bytes, MembersJson.Default.NodeViewBody);
+            return view?.Id == $"{clusterId:x16}" ? view.ToMember() : null;
+        }
+        catch (Exception failure)
+            when (failure
+                    is HttpRequestException
+                        or SocketException
+                        or IOException
+                        or OperationCanceledException
+                        or JsonException
+            )
+        {
+            return null;
+        }
+    }
+
     /// <summary>Changes this node's addresses in the membership.</summary>
     public async Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token)
     {

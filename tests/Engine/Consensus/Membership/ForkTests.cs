@@ -189,8 +189,10 @@ public sealed class ForkTests
         Func<Member, PeerAddress> Without(string id) => to => to.Id == id ? cluster.Members[0].Peer : to.Peer;
     }
 
-    [Fact, Long]
-    public async Task Strict_node_forms_a_majority_with_voters_added_while_it_was_down()
+    [Theory, Long]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Strict_node_accepts_added_voters_only_if_they_are_confirmed(bool hasJoin)
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
         await PutAsync(cluster, Durability.All);
@@ -205,6 +207,20 @@ public sealed class ForkTests
         await cluster.StopAsync("n2");
 
         await cluster.StartAsync("n3");
+        await Eventually.HoldsAsync("n3 rejects them", () => cluster["n3"].Status.AddressProblem is not null);
+        Assert.Null(cluster["n3"].Core.Callers.Find("n4"));
+        await cluster.StopAsync("n3");
+
+        var current = cluster["n4"].Core.Callers;
+        await cluster.StartAsync(
+            "n3",
+            with: options =>
+                options with
+                {
+                    IdentifyAtJoin = () => hasJoin ? [Task.FromResult(current.Find("n4"))] : [],
+                    SpecifiedAddresses = hasJoin ? [] : [.. current.Current.Members.Select(one => one.Member)],
+                }
+        );
 
         await cluster["n3"].WaitForAppliedAsync((await PutAsync(cluster, Durability.Quorum)).Index, Cancellation);
         Assert.NotNull(cluster["n3"].Core.Callers.Find("n5"));
