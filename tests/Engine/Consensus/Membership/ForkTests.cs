@@ -196,6 +196,7 @@ public sealed class ForkTests
     {
         await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
         await PutAsync(cluster, Durability.All);
+        var founders = cluster.Members;
         await cluster.StopAsync("n3");
         await cluster.JoinAsync("n4", Promotion.Auto, Cancellation);
         await cluster.JoinAsync("n5", Promotion.Auto, Cancellation);
@@ -206,7 +207,7 @@ public sealed class ForkTests
         await cluster.StopAsync("n1");
         await cluster.StopAsync("n2");
 
-        await cluster.StartAsync("n3");
+        await cluster.StartAsync("n3", members: founders);
         await Eventually.HoldsAsync("n3 rejects them", () => cluster["n3"].Status.AddressProblem is not null);
         Assert.Null(cluster["n3"].Core.Callers.Find("n4"));
         await cluster.StopAsync("n3");
@@ -214,6 +215,7 @@ public sealed class ForkTests
         var current = cluster["n4"].Core.Callers;
         await cluster.StartAsync(
             "n3",
+            members: founders,
             with: options =>
                 options with
                 {
