@@ -31,27 +31,6 @@ internal static class MergePatch
         return patch;
     }
 
-    /// <summary>Applies a patch in place as a node does, but stores the nulls of required properties.</summary>
-    /// <remarks><paramref name="keepsNulls"/> is for declared columns, which would otherwise get defaults.</remarks>
-    internal static JsonObject Apply(JsonObject target, JsonObject patch, JsonShape shape, bool keepsNulls = false)
-    {
-        foreach (var (name, value) in patch)
-        {
-            if (value is null && !keepsNulls && shape.Property(patch, name) is not { IsRequired: true })
-            {
-                _ = target.Remove(name);
-            }
-            else
-            {
-                target[name] = value is JsonObject fields
-                    ? Apply(target[name]?.DeepClone() as JsonObject ?? [], fields, shape.Field(patch, name))
-                    : value?.DeepClone();
-            }
-        }
-
-        return target;
-    }
-
     /// <summary>Returns the patch that turns one value into another, omitting what is unchanged.</summary>
     internal static JsonObject Between(JsonObject before, JsonObject after)
     {

@@ -96,32 +96,6 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             );
     }
 
-    /// <summary>Writes every property of a value.</summary>
-    internal async Task<PutResult> SendAllAsync(
-        string key,
-        T value,
-        WriteOptions? options,
-        CancellationToken cancellation
-    )
-    {
-        using var scope = CallScope.Begin();
-        var (patch, write) = (MergePatch.Full(value, type), options ?? WriteOptions.Default);
-        PutResult? result = null;
-        if (await FindRemovedAsync(patch, patch, write, cancellation) is { } required)
-        {
-            var keepsNulls = await HasColumnsAsync(write, cancellation) is not false;
-            result = await ReplaceAsync(
-                key,
-                row => MergePatch.Apply(row, patch, new(type), keepsNulls),
-                required,
-                write,
-                cancellation
-            );
-        }
-
-        return result ?? await rows.PatchAsync(key, MergePatch.Bytes(patch), options, cancellation);
-    }
-
     /// <summary>The required properties that a patch sets to null, each with the object that has it.</summary>
     private static IEnumerable<(JsonObject Parent, string Name)> RequiredNulls(
         JsonNode? patch,
@@ -232,7 +206,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
     )
     {
         var nulls = RequiredNulls(patch, wanted, new(type)).ToList();
-        if (nulls.Exists(one => one.Parent == patch) && await HasColumnsAsync(options, cancellation) is true)
+        if (nulls.Exists(one => one.Parent == patch) && await HasColumnsAsync(options, cancellation))
         {
             // A declared column keeps its null.
             _ = nulls.RemoveAll(one => one.Parent == patch);
@@ -241,8 +215,8 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         return nulls.Count > 0 ? nulls[0].Name : null;
     }
 
-    /// <summary>Null if the definition may not be read. True for a missing table, where a patch fails.</summary>
-    private async Task<bool?> HasColumnsAsync(WriteOptions options, CancellationToken cancellation)
+    /// <summary>False if the definition may not be read. True for a missing table, where a patch fails.</summary>
+    private async Task<bool> HasColumnsAsync(WriteOptions options, CancellationToken cancellation)
     {
         if (rows.Catalog is not { } tables)
         {
@@ -260,7 +234,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
         }
         catch (RaftClusterException rejected) when (rejected.Problem is { Status: 403 })
         {
-            return null;
+            return false;
         }
     }
 

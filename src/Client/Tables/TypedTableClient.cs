@@ -205,7 +205,7 @@ public class TableClient<T>
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => new TypedPatch<T>(Rows, TypedJson.WithRequired(_type)).SendAllAsync(key, value, options, cancellation);
+    ) => Rows.PatchAsync(key, MergePatch.Bytes(MergePatch.Full(value, _type)), options, cancellation);
 
     /// <summary>
     /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing

@@ -271,10 +271,20 @@ public sealed class TypedUpdateTests : AccountTests
         Assert.Contains("{'$type':'cash','amount':5,'new':1}", await StoredAsync(), StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Patch_stores_required_nulls(bool byKey)
+    [Fact]
+    public async Task Patch_by_key_removes_even_a_required_null()
+    {
+        await StoreAsync("{'plan':'a','active':true}");
+        var members = Client.Table("t", AccountJson.Default.Member);
+        var options = new WriteOptions { Idempotency = Idempotency.Key("once") };
+
+        await members.PatchAsync("1", new Member { Plan = null }, options, Cancellation);
+
+        Assert.Equal("{'active':true}", await StoredAsync());
+    }
+
+    [Fact]
+    public async Task Patch_stores_required_nulls()
     {
         await StoreAsync("{'plan':'a','active':true,'new':1}");
         var members = Client.Table("t", AccountJson.Default.Member);
@@ -291,10 +301,7 @@ public sealed class TypedUpdateTests : AccountTests
         await members.DeleteAsync("1", cancellation: Cancellation);
         Assert.IsType<PutResult.NotFound>(await PatchAsync(empty));
 
-        Task<PutResult> PatchAsync(Member value) =>
-            byKey
-                ? members.PatchAsync("1", value, null, Cancellation)
-                : members.PatchAsync(row, value, null, Cancellation);
+        Task<PutResult> PatchAsync(Member value) => members.PatchAsync(row, value, null, Cancellation);
     }
 
     [Theory]
