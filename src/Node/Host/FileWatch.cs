@@ -65,10 +65,14 @@ internal sealed partial class FileWatch : IAsyncDisposable
     {
         if (isDisplaced)
         {
+            // Only on Linux do the node's paths keep leading to the directory that it has opened.
+            var advice = OperatingSystem.IsLinux()
+                ? "The node has not changed what is there now. Check that it is the right data"
+                : "The node may have overwritten files that are there now. Check the data (docs/operate/damage.md)";
             FailStop.Now(
                 ExitCode.DataFolder,
-                $"the directory {path} was mounted over, moved or deleted while the node was using it. The node has "
-                    + "not changed what is there now. Check that it is the right data, and start the node again"
+                $"the directory {path} was mounted over, moved or deleted while the node was using it. {advice}, "
+                    + "and start the node again"
             );
         }
     }

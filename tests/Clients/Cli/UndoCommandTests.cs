@@ -586,6 +586,7 @@ public sealed class UndoCommandTests
         var before = node.Store.Applied.Revision;
         await node.FillAsync("k", rows, at => $$"""{"n":{{(at + 1) % rows}}}""");
         await node.IndexAsync("i", unique: true, "n");
+        await node.FinishAsync();
         var after = node.Store.Applied.Revision;
         var code = words.EndsWith("--yes", StringComparison.Ordinal) ? ExitCodes.Rejected : ExitCodes.Ok;
 
