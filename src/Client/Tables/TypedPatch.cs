@@ -112,10 +112,19 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             )
             : [];
 
-    private static InvalidOperationException Rejection(string required) =>
+    /// <summary>Has the form of a node's rejection of a patch, which callers already handle.</summary>
+    private static RaftClusterException Rejection(string required) =>
         new(
-            $"The required property '{required}' is null, which this patch can't store in a leaderless table or with "
-                + "your own idempotency key. Nothing was written. Use PatchAsync with Set."
+            new Problem
+            {
+                Status = 400,
+                Code = "malformed",
+                Outcome = Outcome.NotApplied,
+                Detail =
+                    $"The required property '{required}' is null, which this patch can't store in a leaderless table "
+                    + "or with your own idempotency key. Nothing was written. Use PatchAsync with Set.",
+            },
+            endpoint: null
         );
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => JsonNode.Parse(json.Span)!.AsObject();

@@ -145,8 +145,8 @@ public class TableClient<T>
     /// It finds the changes by comparing values, so prefer the overload that names them.
     /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
     /// keep what others have added to it since the read. A null in a dictionary is stored by compare-and-swap, which a
-    /// table without a leader rejects. So is the null of a required property that is not a declared column: in such a
-    /// table, or with your own idempotency key, it causes an <see cref="InvalidOperationException"/>.
+    /// leaderless table rejects. So is the null of a required property that is not a declared column: in such a
+    /// table, or with your own idempotency key, it causes a <see cref="RaftClusterException"/> with status 400.
     /// </remarks>
     /// <param name="read">The row, as it was read.</param>
     /// <param name="changed">The new value: a copy, or the row's own object after changes in place.</param>

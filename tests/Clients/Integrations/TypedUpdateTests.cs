@@ -328,14 +328,15 @@ public sealed class TypedUpdateTests : AccountTests
         var row = (await members.GetAsync("1", null, Cancellation)).Row!;
         var options = table == "leaderless" ? null : new WriteOptions { Idempotency = Idempotency.Key("once") };
 
-        await Assert.ThrowsAsync<InvalidOperationException>(() =>
+        var nested = await Assert.ThrowsAsync<RaftClusterException>(() =>
             members.PatchAsync(row, row.Value with { Host = new() { Plan = null } }, options, Cancellation)
         );
         var failed = await Record.ExceptionAsync(() =>
             members.PatchAsync(row, row.Value with { Plan = null }, options, Cancellation)
         );
 
-        Assert.Equal(table == "no columns" ? typeof(InvalidOperationException) : null, failed?.GetType());
+        Assert.Equal((400, "malformed"), (nested.Problem?.Status, nested.Code));
+        Assert.Equal(table == "no columns" ? typeof(RaftClusterException) : null, failed?.GetType());
         Assert.Equal(failed is null ? "{'plan':null,'host':{'plan':'b'}}" : Json, await StoredAsync());
     }
 

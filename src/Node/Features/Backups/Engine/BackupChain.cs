@@ -186,7 +186,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
                 + $"{previous.Header.Revision}: list the files from oldest to newest";
         }
 
-        // Writes to tables without a leader make no log entries, so only the times order two files at one index.
+        // Writes to leaderless tables make no log entries, so only the times order two files at one index.
         var isOlder = previous.Header.IsProvenNewerThan(next) || next.CreatedAt < previous.Header.CreatedAt;
         if (next.HasLeaderlessRows && isOlder && !next.IsProvenNewerThan(previous.Header))
         {
