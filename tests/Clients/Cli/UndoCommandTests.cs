@@ -426,6 +426,21 @@ public sealed class UndoCommandTests
         Assert.Equal("k0002", await node.KeysAsync("where=n:eq:5"));
     }
 
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Wrong_value_that_is_repeated_during_the_undo_is_reported(bool isRepeated)
+    {
+        await using var node = await IndexedTable.StartAsync();
+        await node.RowAsync("a", """{"n":5}""");
+        var before = node.Store.Applied.Revision;
+        await node.RowAsync("a", """{"n":0}""");
+        node.Consensus.BeforeProposal = isRepeated ? () => PatchFirstAsync(node, "a", """{"n":0}""") : null;
+
+        var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 1} --yes");
+
+        Assert.Equal(isRepeated, prompt.Out.Contains("up to 1 of the reverted rows", StringComparison.Ordinal));
+        Assert.Equal("a", await node.KeysAsync("where=n:eq:5"));
+    }
+
     [Theory, Long, InlineData("", ExitCodes.Ok, "ok"), InlineData(" --keep-written", ExitCodes.Rejected, "bad")]
     public async Task Busy_row_beyond_max_write_work_is_reverted_unless_it_is_kept(string option, int code, string s)
     {

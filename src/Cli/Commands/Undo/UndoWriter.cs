@@ -309,7 +309,13 @@ internal sealed class UndoWriter(
             steps is [var only] && live.Plan.HasColumns
                 ? await TrySendAsync(only)
                 : RevisionOf(await CommitAsync(steps, byColumns: false));
-        written ??= steps.Exists(MayIgnoreOtherColumns) ? RevisionOf(await CommitAsync(steps, byColumns: true)) : null;
+        if (written is null && steps.Exists(MayIgnoreOtherColumns))
+        {
+            // Any of these rows may be the one that has a new revision.
+            written = RevisionOf(await CommitAsync(steps, byColumns: true));
+            report.CountWrittenMeanwhile(written is null ? 0 : steps.Count(MayIgnoreOtherColumns));
+        }
+
         if (written is not { } revision)
         {
             return false;

@@ -46,6 +46,9 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     // The first column in which a row needs a patch.
     private ColumnCheck? _patched;
 
+    // Whether writes can come between the check of a new sum and its definition.
+    private bool _allowsLateRows;
+
     /// <summary>
     /// The rejection that makes the caller run a new check, because there is none for the current definition.
     /// </summary>
@@ -101,11 +104,18 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
         // Holding the writes would give the definition another version, which callers who share a table don't expect.
         // So only --protect-columns keeps a concurrent write from slipping past a check of sums. Otherwise
-        // WarnOfLateRows reports it.
+        // WarnOfLateRows or WarnIfUnknown reports it.
         var onlyLimitsSums = checks.All(static check => check.Error is null || check.OnlyLimitsSum);
         if (_patched is null && onlyLimitsSums && !request.Node.Options.ProtectColumns)
         {
-            return await PassAsync(patches: false, deadline);
+            var failure = await PassAsync(patches: false, deadline);
+            _allowsLateRows = failure is null && !isDryRun;
+            if (_allowsLateRows)
+            {
+                OperatorWarnings.ProposingSum(request.Node.Log, table.Name, _checkedRevision);
+            }
+
+            return failure;
         }
 
         // A table that is shared with other clusters (sites) can't be patched, because that would undo their concurrent
@@ -154,6 +164,21 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                     + $"read it at revision {at}, and write a number that fits"
                 ),
         ];
+    }
+
+    /// <summary>Reports the unchecked rows if the definition may still be committed after the response.</summary>
+    public Decision WarnIfUnknown(Decision decision)
+    {
+        if (!_allowsLateRows || decision.Proposal is not Proposal.Unknown unknown)
+        {
+            return decision;
+        }
+
+        var warning =
+            $"rows written after revision {_checkedRevision} were not checked for numbers with more than 1,000 digits, "
+            + "which a sum counts as 0: if the definition has changed, read them at the revision before that change";
+        OperatorWarnings.MaybeDefined(request.Node.Log, table.Name, warning);
+        return decision with { Proposal = new Proposal.Unknown($"{unknown.Why}; {warning}") };
     }
 
     /// <summary>Releases the table's writes, and lets the next check run.</summary>

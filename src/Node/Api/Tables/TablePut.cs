@@ -147,6 +147,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
                 var failure = _check is null ? null : await _check.RunAsync(deadline);
                 Erased.UnionWith(_check?.Erased ?? []);
                 decision = failure ?? await base.DecideAsync(request, key, deadline);
+                decision = _check?.WarnIfUnknown(decision) ?? decision;
                 if (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done })
                 {
                     var late = _check?.WarnOfLateRows(done.Revision) ?? [];

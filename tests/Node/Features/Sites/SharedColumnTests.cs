@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -36,6 +37,30 @@ public sealed class SharedColumnTests
         Assert.Equal(2, shared.Json.GetProperty("version").GetInt32());
         var warning = Assert.Single(shared.Json.GetProperty("warnings").EnumerateArray()).GetString();
         Assert.StartsWith("the row 'k' has just got a number", warning, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Sum_with_an_unknown_outcome_warns_of_unchecked_rows()
+    {
+        await using var eu = await StartAsync("eu");
+        await WriteLongNumberLateAsync(eu);
+        var warning = $"rows written after revision {eu.Store.Applied.Revision} were not checked";
+        byte[] pending = [];
+        eu.Consensus.Answer = entry =>
+        {
+            var isDefinition = entry.Span.IndexOf("\"columns\""u8) >= 0;
+            pending = isDefinition ? entry.ToArray() : pending;
+            return isDefinition ? new Proposal.Unknown("no majority") : null;
+        };
+
+        var unknown = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
+        eu.Consensus.Apply(pending.AsMemory());
+
+        Assert.Equal("commit-timeout", unknown.Code);
+        Assert.Contains(warning, unknown.Text, StringComparison.Ordinal);
+        Assert.Contains(eu.Logged.Lines, line => line.Contains(warning, StringComparison.Ordinal));
+        var changedAt = (await eu.GetAsync(Table)).Json.GetProperty("revision").GetInt64();
+        Assert.Equal("""{"n":1e2000}""", (await eu.GetAsync($"{Table}/rows/k?rev={changedAt - 1}")).Text);
     }
 
     [Theory]
