@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
@@ -59,7 +60,7 @@ public sealed class SharedColumnTests
         Assert.Equal("commit-timeout", unknown.Code);
         Assert.Contains(warning, unknown.Text, StringComparison.Ordinal);
         Assert.Contains(eu.Logged.Lines, line => line.Contains(warning, StringComparison.Ordinal));
-        var changedAt = (await eu.GetAsync(Table)).Json.GetProperty("revision").GetInt64();
+        var changedAt = long.Parse((await eu.GetAsync(Table))["ETag"]!.Trim('"'), CultureInfo.InvariantCulture);
         Assert.Equal("""{"n":1e2000}""", (await eu.GetAsync($"{Table}/rows/k?rev={changedAt - 1}")).Text);
     }
 
