@@ -437,7 +437,7 @@ public sealed class UndoCommandTests
 
         var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 1} --yes");
 
-        Assert.Equal(isRepeated, prompt.Out.Contains("up to 1 of the reverted rows", StringComparison.Ordinal));
+        Assert.Equal(isRepeated, prompt.Error.Contains("have written the row a.", StringComparison.Ordinal));
         Assert.Equal("a", await node.KeysAsync("where=n:eq:5"));
     }
 

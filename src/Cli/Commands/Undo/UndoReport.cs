@@ -13,7 +13,6 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     private readonly List<string> _shownKeys = [];
     private long _written;
-    private long _writtenMeanwhile;
 
     internal required bool WasDropped { get; init; }
 
@@ -59,8 +58,6 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal void CountWritten(int rows) => Interlocked.Add(ref _written, rows);
 
-    internal void CountWrittenMeanwhile(int rows) => Interlocked.Add(ref _writtenMeanwhile, rows);
-
     internal void CountPlanned(string key)
     {
         if (Planned++ < ShownKeys)
@@ -84,14 +81,6 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
             Notes.Add(
                 $"{WrittenSince} of the rows to revert were written later, and kept the wrong values. If that may have "
                     + "been on purpose, --keep-written leaves them"
-            );
-        }
-
-        if (_writtenMeanwhile > 0 && plan.KeepsExisting)
-        {
-            Notes.Add(
-                $"up to {_writtenMeanwhile} of the reverted rows were written while this command ran, and kept the "
-                    + "wrong values. If that was on purpose, write those values again"
             );
         }
 

@@ -28,6 +28,7 @@ internal sealed class UndoWriter(
     private const int BatchItems = 1_000;
     private const string ChangedMeanwhile = "a client has written meanwhile";
 
+    private readonly Lock _warning = new();
     private readonly UniqueValues _unique = new(live, context.Cancellation);
     private readonly ConcurrentDictionary<string, UndoStep> _waiting = new();
     private readonly ConcurrentQueue<(string Key, (string Index, string Key) Holder)> _waits = new();
@@ -303,6 +304,22 @@ internal sealed class UndoWriter(
     // A row with a busy counter is never at the revision that was compared. Its patch requires only its own columns.
     private bool MayIgnoreOtherColumns(UndoStep step) => step.Patched is not null && !KeepsWritten;
 
+    /// <summary>Precedes the write, because an interrupted command prints no report.</summary>
+    private void WarnOfConcurrentWrites(List<UndoStep> steps)
+    {
+        // Any of these rows may be the one that has a new revision.
+        foreach (var step in steps.Where(step => live.Plan.KeepsExisting && MayIgnoreOtherColumns(step)))
+        {
+            lock (_warning)
+            {
+                context.Terminal.Error.WriteLine(
+                    $"raftctl: warning: a client may just have written the row {UndoReport.Shown(step.Key)}. "
+                        + "If it stored the faulty values on purpose, store them again after the undo."
+                );
+            }
+        }
+    }
+
     private async Task<bool> TryCommitAsync(List<UndoStep> steps)
     {
         var written =
@@ -311,9 +328,8 @@ internal sealed class UndoWriter(
                 : RevisionOf(await CommitAsync(steps, byColumns: false));
         if (written is null && steps.Exists(MayIgnoreOtherColumns))
         {
-            // Any of these rows may be the one that has a new revision.
+            WarnOfConcurrentWrites(steps);
             written = RevisionOf(await CommitAsync(steps, byColumns: true));
-            report.CountWrittenMeanwhile(written is null ? 0 : steps.Count(MayIgnoreOtherColumns));
         }
 
         if (written is not { } revision)
