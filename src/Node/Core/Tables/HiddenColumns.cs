@@ -1,6 +1,7 @@
 using System.Text.Json;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
 
@@ -85,6 +86,12 @@ internal static class HiddenColumns
         {
             return $"rows that were created by 'add' now show the default of {column.Name}, even if they showed null "
                 + "before it was dropped. To keep null, drop the column again, and restore it without a default";
+        }
+
+        if (column.Merge == ColumnRule.Sum && (isShared || table.Leaderless is not null))
+        {
+            return $"if {column.Name} was not a sum before, its old values with more than 1,000 digits become 0 when "
+                + "their rows are written. To keep them, drop the column again, and restore it with its former rule";
         }
 
         return column.Type.Format is not null && (isShared || table.Leaderless is not null)

@@ -10,6 +10,8 @@ namespace RaftCluster.Tests.Node.Features.Sites;
 public sealed class SharedColumnTests
 {
     private const string Sum = """{"name":"n","type":"number","merge":"sum"}""";
+    private const string Number = """{"name":"c","type":"number","default":0}""";
+    private const string NumberAsSum = """{"name":"c","type":"number","default":0,"merge":"sum"}""";
     private const string Text = """{"name":"c","type":"string","nullable":true}""";
     private const string Defaulted = """{"name":"c","type":"string","nullable":true,"default":"x"}""";
     private const string Time = """{"name":"c","type":"string","format":"date-time","nullable":true}""";
@@ -67,6 +69,7 @@ public sealed class SharedColumnTests
     [Theory]
     [InlineData(Defaulted, Defaulted, "now show the default of c")]
     [InlineData(Text, Time, "have not been replicated yet")]
+    [InlineData(Number, NumberAsSum, "with more than 1,000 digits become 0")]
     public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)
     {
         await using var eu = await StartAsync("eu");
