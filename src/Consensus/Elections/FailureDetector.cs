@@ -86,7 +86,7 @@ internal sealed partial class FailureDetector(
 
     private static partial class Log
     {
-        [LoggerMessage(1252, LogLevel.Information, "the leader, {Leader}, is down: {Address} refuses connections")]
+        [LoggerMessage(1252, LogLevel.Information, "the former leader {Leader} is down: {Address} refuses connections")]
         public static partial void Gone(ILogger logger, string leader, string address);
     }
 }
