@@ -96,8 +96,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         }
 
         // Nothing needs a patch, and the checks only look for leftover values of dropped columns. A concurrent write
-        // can't add such a value, so no further pass is needed.
-        if (_patched is null && checks.All(static check => check.Error is null))
+        // can't add such a value, so no further pass is needed. A table that is shared with other clusters (sites) has
+        // only such checks.
+        var isShared = !table.Definition.Sites.IsEmpty;
+        if (_patched is null && (isShared || checks.All(static check => check.Error is null)))
         {
             return null;
         }
@@ -118,9 +120,8 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return failure;
         }
 
-        // A table that is shared with other clusters (sites) can't be patched, because that would undo their concurrent
-        // writes. TablePut gives it only checks without an Error, so here some row needs a patch.
-        if (!table.Definition.Sites.IsEmpty)
+        // A shared table can't be patched, because that would undo the other sites' concurrent writes.
+        if (isShared)
         {
             return Reject(HasOldValues(_patched!));
         }

@@ -88,10 +88,10 @@ internal static class HiddenColumns
                 + "before it was dropped. To keep null, drop the column again, and restore it without a default";
         }
 
-        if (column.Merge == ColumnRule.Sum && (isShared || table.Leaderless is not null))
+        if (column.Merge == ColumnRule.Sum && isShared)
         {
-            return $"if {column.Name} was not a sum before, its old values with more than 1,000 digits become 0 when "
-                + "their rows are written. To keep them, drop the column again, and restore it with its former rule";
+            return $"if {column.Name} was not a sum before, its old values with more than 1,000 digits become 0 if "
+                + "they have not been replicated yet. To keep them, drop it again, and restore it with its former rule";
         }
 
         return column.Type.Format is not null && (isShared || table.Leaderless is not null)

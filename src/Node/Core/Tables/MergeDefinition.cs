@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -82,7 +83,12 @@ internal static class MergeDefinition
                 return error with { Detail = $"{error.Detail}; its default does not fit" };
             }
 
-            if (before is { Leaderless: null, Sites.IsEmpty: true })
+            // A shared table's rows have numbers in a new sum only from a dropped column. A leaderless table needs no
+            // check, because it rejects the write that would convert such a number.
+            if (
+                before is { Leaderless: null }
+                && (before.Sites.IsEmpty || before.FindFormer(column.Name)?.Values.HasFlag(ValueKinds.Numbers) == true)
+            )
             {
                 checks.Add(new ColumnCheck(column, column, error) { OnlyLimitsSum = true });
             }

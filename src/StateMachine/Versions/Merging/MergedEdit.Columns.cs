@@ -73,6 +73,12 @@ public sealed partial class MergedEdit
     /// </summary>
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
+        if (SumParts.IsWithinLimits(value) && _unconvertedSums?.Remove(name) == true)
+        {
+            // The sum does not contain the number that the client has read, so the value replaces it.
+            read = null;
+        }
+
         var sum = SumOf(name);
         // The context has the sum as it was displayed, which is clamped if it has too many digits. So if it still
         // displays the same, take the exact total instead.

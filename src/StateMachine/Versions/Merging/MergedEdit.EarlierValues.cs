@@ -142,6 +142,10 @@ public sealed partial class MergedEdit
                     // which this write must have seen, like every stamp in its columns.
                     _seen = _seen.With(SeedOf(name));
                 }
+                else if (converted is MergedColumn.Sum && !SumParts.IsWithinLimits(column.Value!.Value.Span))
+                {
+                    (_unconvertedSums ??= new(StringComparer.Ordinal)).Add(name);
+                }
             }
         }
     }

@@ -50,6 +50,10 @@ public sealed partial class MergedEdit
     // The version vector of the new branch: the writes that this one builds on, and itself.
     private VersionVector _seen;
 
+    // The re-added sums whose former value is too long to convert, and which this write has not set.
+    private HashSet<string>? _unconvertedSums;
+    private bool _hasAddedTooMuch;
+
     /// <summary>Starts a write.</summary>
     /// <param name="row">The current row, without what has expired.</param>
     /// <param name="stamp">The write's stamp, later than all that the row has seen.</param>
@@ -80,8 +84,11 @@ public sealed partial class MergedEdit
     /// </summary>
     public bool AssignsSums { get; init; }
 
-    /// <summary>Whether <see cref="Add"/> has given a sum too many digits. The caller rejects such a write.</summary>
-    public bool HasOverflowed { get; private set; }
+    /// <summary>
+    /// Whether a sum has too many digits, from <see cref="Add"/> or from the time when its column had another rule.
+    /// The caller rejects such a write.
+    /// </summary>
+    public bool HasOverflowed => _hasAddedTooMuch || _unconvertedSums is { Count: > 0 };
 
     /// <summary>Whether a path of <see cref="PatchPaths"/> did not match. The caller rejects such a write.</summary>
     public bool HasMismatch { get; private set; }
@@ -213,7 +220,7 @@ public sealed partial class MergedEdit
     public ReadOnlyMemory<byte> Add(string column, ReadOnlySpan<byte> amount)
     {
         var sum = SumOf(column).Plus(amount, _writerStamp);
-        HasOverflowed |= !SumParts.IsWithinLimits(sum.Total());
+        _hasAddedTooMuch |= !SumParts.IsWithinLimits(sum.Total());
         _columns[column] = sum;
         return sum.Format();
     }

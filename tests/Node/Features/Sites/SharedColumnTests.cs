@@ -97,6 +97,26 @@ public sealed class SharedColumnTests
         Assert.Equal("""{"n":1,"c":"x"}""", (await eu.GetAsync($"{Table}/rows/k")).Text);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit(bool protects)
+    {
+        await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
+        eu.Consensus.StateVersion = EntryFormats.OfEnsuredTables;
+        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
+        await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
+        await eu.SetAsync("short", """{"n":1,"c":7}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+
+        var rejected = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{NumberAsSum}"));
+        await eu.WriteAsync("DELETE", $"{Table}/rows/long");
+        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{NumberAsSum}"));
+
+        Assert.Equal((409, "table-conflict"), (rejected.Status, rejected.Code));
+        Assert.Equal("""{"n":1,"c":7}""", (await eu.GetAsync($"{Table}/rows/short")).Text);
+    }
+
     private static async Task WriteLongNumberLateAsync(TestNode eu)
     {
         await eu.WriteAsync("PUT", Table, """{"columns":[{"name":"n","type":"number"}]}""");

@@ -8,6 +8,7 @@ public sealed class LongNumberTests
 {
     private const string Row = "/v1/tables/t/rows/k";
     private const string Columns = """ "columns":[{"name":"n","type":"number","merge":"sum"}] """;
+    private const string Other = """{"name":"other","type":"number","default":0}""";
     private const string Led = """{"columns":[{"name":"n","type":"number"}]}""";
     private const string Leaderless = $$"""{"leaderless":{},"conflicts":"merge",{{Columns}}}""";
     private const string Shared = $$"""{"sites":["eu","us"],"conflicts":"merge",{{Columns}}}""";
@@ -84,6 +85,35 @@ public sealed class LongNumberTests
 
         Assert.Equal("1", await PutAsync(us, "1"));
         await eu.SeesAsync("k", """{"n":1}""");
+    }
+
+    [Theory]
+    [InlineData("1")]
+    [InlineData("-0.1")]
+    public async Task Number_too_long_for_a_restored_sum_stays_until_it_is_replaced(string start)
+    {
+        var number = start + _nines;
+        await using var node = await StartAsync(Table(""",{"name":"n","type":"number"}"""));
+        await PutAsync(node, number);
+        await node.WriteAsync("PUT", "/v1/tables/t", Table(""));
+        await node.WriteAsync(
+            "PUT",
+            "/v1/tables/t",
+            Table(""",{"name":"n","type":"number","default":0,"merge":"sum"}""")
+        );
+
+        Assert.Equal(
+            409,
+            (await node.SendAsync("PATCH", Row, """{"other":1}""", "Content-Type: application/merge-patch+json")).Status
+        );
+        Assert.Equal(409, await AddAsync(node, "1"));
+        Assert.Equal(number, await ReadAsync(node));
+        Assert.Equal("5", await PutAsync(node, "5"));
+        Assert.Equal(200, await AddAsync(node, "1"));
+        Assert.Equal("6", await ReadAsync(node));
+
+        static string Table(string column) =>
+            $$"""{"leaderless":{},"conflicts":"merge","columns":[{{Other}}{{column}}]}""";
     }
 
     private static async Task<string> ReadAsync(TestNode node) =>

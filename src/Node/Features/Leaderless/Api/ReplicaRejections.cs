@@ -177,7 +177,8 @@ internal static class ReplicaRejections
             RowOutcome.PathMismatch => new Problem(ProblemCode.Conflict, StateMachine.Json.PathPatch.Mismatch),
             RowOutcome.SumTooLong => new Problem(
                 ProblemCode.Conflict,
-                "a sum would have more than 1,000 digits before the decimal point; nothing was done"
+                "a sum would have more than 1,000 digits before or after the decimal point; nothing was done. "
+                    + "If the row already has such a number, set a shorter one first"
             ),
             RowOutcome.TooLarge => new Problem(
                 ProblemCode.TooLarge,
