@@ -424,6 +424,9 @@ public sealed class UndoCommandTests
         Assert.Contains("2 of the rows to revert were written later", preview.Out, StringComparison.Ordinal);
         Assert.Contains("k0001: n", kept.Out, StringComparison.Ordinal);
         Assert.Equal("k0002", await node.KeysAsync("where=n:eq:5"));
+        var reverted = await UndoAsync(node, before, ExitCodes.Ok, $"{until} --yes");
+        Assert.Contains("have written the row k0000.", reverted.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("have written", preview.Error + kept.Error, StringComparison.Ordinal);
     }
 
     [Theory, InlineData(true), InlineData(false)]

@@ -28,8 +28,13 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     {
         var step = Choose(before, after, now);
         var isWrittenSince = after is not null && now is not null && after.Revision != now.Revision;
-        report.WrittenSince += step is not null && isWrittenSince && plan.KeepsExisting && !KeepsWritten ? 1 : 0;
-        return step;
+        if (step is null || !isWrittenSince || !plan.KeepsExisting || KeepsWritten)
+        {
+            return step;
+        }
+
+        report.WrittenSince++;
+        return step with { IsWrittenSince = true };
     }
 
     private bool IsKept(Row after, Row now) => KeepsWritten && after.Revision != now.Revision;

@@ -249,6 +249,12 @@ internal sealed class UndoWriter(
 
     private async ValueTask WriteAsync(UndoStep step, bool mayWait, CancellationToken stop)
     {
+        // Only a row's first attempt may wait.
+        if (mayWait && step.IsWrittenSince)
+        {
+            WarnOfLaterWrite(step);
+        }
+
         try
         {
             if (step.Present is null || !(isConditional || step.IsPatch))
@@ -305,18 +311,14 @@ internal sealed class UndoWriter(
     private bool MayIgnoreOtherColumns(UndoStep step) => step.Patched is not null && !KeepsWritten;
 
     /// <summary>Precedes the write, because an interrupted command prints no report.</summary>
-    private void WarnOfConcurrentWrites(List<UndoStep> steps)
+    private void WarnOfLaterWrite(UndoStep step)
     {
-        // Any of these rows may be the one that has a new revision.
-        foreach (var step in steps.Where(step => live.Plan.KeepsExisting && MayIgnoreOtherColumns(step)))
+        lock (_warning)
         {
-            lock (_warning)
-            {
-                context.Terminal.Error.WriteLine(
-                    $"raftctl: warning: a client may just have written the row {UndoReport.Shown(step.Key)}. "
-                        + "If it stored the faulty values on purpose, store them again after the undo."
-                );
-            }
+            context.Terminal.Error.WriteLine(
+                $"raftctl: warning: since the mistake, a client may have written the row {UndoReport.Shown(step.Key)}. "
+                    + "If it stored the faulty values on purpose, store them again after the undo."
+            );
         }
     }
 
@@ -328,7 +330,10 @@ internal sealed class UndoWriter(
                 : RevisionOf(await CommitAsync(steps, byColumns: false));
         if (written is null && steps.Exists(MayIgnoreOtherColumns))
         {
-            WarnOfConcurrentWrites(steps);
+            // Any of these rows may be the one that has a new revision.
+            steps
+                .FindAll(step => live.Plan.KeepsExisting && MayIgnoreOtherColumns(step) && !step.IsWrittenSince)
+                .ForEach(WarnOfLaterWrite);
             written = RevisionOf(await CommitAsync(steps, byColumns: true));
         }
 
