@@ -73,10 +73,9 @@ public sealed partial class MergedEdit
     /// </summary>
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
-        if (SumParts.IsWithinLimits(value) && _unconvertedSums?.Remove(name) == true)
+        if (SumParts.IsWithinLimits(value))
         {
-            // The sum does not contain the number that the client has read, so the value replaces it.
-            read = null;
+            _unconvertedSums?.Remove(name);
         }
 
         var sum = SumOf(name);

@@ -108,7 +108,7 @@ public sealed class LongNumberTests
         );
         Assert.Equal(409, await AddAsync(node, "1"));
         Assert.Equal(number, await ReadAsync(node));
-        Assert.Equal("5", await PutAsync(node, "5"));
+        await node.WriteAsync("PUT", Row, """{"n":5}""", $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}");
         Assert.Equal(200, await AddAsync(node, "1"));
         Assert.Equal("6", await ReadAsync(node));
 
