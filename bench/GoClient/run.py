@@ -17,7 +17,6 @@ REQUESTS = {
     "page": 100, "count": 5, "update": 20_000, "watch": 1_000, "lease": 5_000,
 }
 NODES = (1, 2, 3)
-IDLE_SECONDS = 15
 
 
 @dataclass
@@ -116,15 +115,6 @@ def main() -> None:
             # This order cancels a steady drift of the machine's speed.
             rounds = [run_round(load, cluster, work, REQUESTS[work], rows) for cluster in (ours, etcd, etcd, ours)]
             print_row(work, mean(rounds[0], rounds[3]), mean(rounds[1], rounds[2]))
-
-        # A node writes its memory out some seconds after the last write. That is no cost of being idle.
-        time.sleep(IDLE_SECONDS)
-        for cluster in (ours, etcd):
-            cluster.processor_seconds_when_idle()
-        before = [cluster.processor_seconds() for cluster in (ours, etcd)]
-        time.sleep(IDLE_SECONDS)
-        for name, cluster, used in zip(("RaftCluster", "etcd"), (ours, etcd), before):
-            print(f"idle {name}: {(cluster.processor_seconds() - used) * 1000 / IDLE_SECONDS:.0f} ms a second")
 
 
 if __name__ == "__main__":
