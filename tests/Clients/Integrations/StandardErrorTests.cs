@@ -1,5 +1,4 @@
 using RaftCluster.Client;
-using RaftCluster.Tests.Client;
 
 namespace RaftCluster.Tests.Integrations;
 
