@@ -196,7 +196,7 @@ internal sealed partial class ClientTelemetry
     [LoggerMessage(
         22,
         LogLevel.Warning,
-        "PatchAsync(row, row.Value) can't tell what has changed in a {Type} of the table {Table}. It may overwrite "
+        "PatchAsync(row, row.Value) can't tell what has changed in the {Type} of the table {Table}. It may overwrite "
             + "other clients' changes, or keep removed dictionary entries. Use PatchAsync with Set",
         EventName = "PatchInPlace"
     )]

@@ -29,7 +29,7 @@ internal sealed class StandardErrorLogger : ILogger
 
         try
         {
-            Console.Error.WriteLine($"RaftCluster: {message}");
+            Console.Error.WriteLine($"RaftCluster: warning {eventId.Name}: {message}");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
