@@ -73,11 +73,9 @@ public sealed partial class MergedEdit
     /// </summary>
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
-        if (SumParts.IsWithinLimits(value))
-        {
-            _unconvertedSums?.Remove(name);
-        }
-
+        // A context lacks a former number that is too long for a sum, so there is no difference to add.
+        var fits = SumParts.IsWithinLimits(value);
+        var replaces = fits && _unconvertedSums?.Remove(name) == true && read is not null;
         var sum = SumOf(name);
         // The context has the sum as it was displayed, which is clamped if it has too many digits. So if it still
         // displays the same, take the exact total instead.
@@ -86,9 +84,9 @@ public sealed partial class MergedEdit
         var change = Minus(value, sumAsRead);
 
         // A number with too many digits to be added changes nothing.
-        if (SumParts.IsWithinLimits(value) && !IsZero(change))
+        if (replaces || (fits && !IsZero(change)))
         {
-            sum = AssignsSums ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
+            sum = AssignsSums || replaces ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
         }
 
         // The sum is displayed with as many decimal places as the client wrote.

@@ -227,7 +227,7 @@ public sealed class ReadContext
         switch (rule.For(value))
         {
             case ColumnRule.Sum:
-                // A number from before the column was a sum may be too long. The write that replaces it starts from 0.
+                // A number from before the column was a sum may be too long. Read would reject it.
                 var sum = JsonIdentity.BytesOf(value);
                 _sums[HashOf(name, "", "")] = (SumParts.IsWithinLimits(sum) ? sum : "0"u8).ToArray();
                 _digest ^= HashOf(name, "", JsonIdentity.Of(value));

@@ -90,6 +90,7 @@ public sealed class LongNumberTests
     [Theory]
     [InlineData("1")]
     [InlineData("-0.1")]
+    [InlineData("1000000000000000000000000000000000000000000000000000000000000000")]
     public async Task Number_too_long_for_a_restored_sum_stays_until_it_is_replaced(string start)
     {
         var number = start + _nines;
