@@ -38,6 +38,8 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
 
     public TimeSpan ElectionTimeout { get; private init; } = Timeout;
 
+    public int? SegmentBytes { get; private init; }
+
     public Network Network { get; }
 
     public History History { get; }
@@ -78,6 +80,8 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
         await using var cluster = new CoreCluster(voters, voters, FailoverMode.Automatic, random)
         {
             ElectionTimeout = Timeout * 5,
+            // Each new segment takes several fsyncs. With tiny ones, a slow disk needs a minute for one batch.
+            SegmentBytes = 1 << 20,
         };
         // These links reorder a stream, and a voter that keeps rejecting appends is never fit to take over.
         (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
@@ -161,7 +165,12 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
     public async Task StartAsync(int node, Loss loss)
     {
         var (disk, isNew, reason, members) = _folders[node];
-        var storage = new SimulatedStorage(loss == Loss.Nothing ? disk : new SimulatedDisk(), members, Fail)
+        var storage = new SimulatedStorage(
+            loss == Loss.Nothing ? disk : new SimulatedDisk(),
+            members,
+            Fail,
+            SegmentBytes
+        )
         {
             IsNew = loss == Loss.Nothing ? isNew : loss == Loss.Disk,
             RebuildReason = loss == Loss.Nothing ? reason : null,

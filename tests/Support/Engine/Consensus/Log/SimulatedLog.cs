@@ -18,16 +18,20 @@ internal static class SimulatedLog
     /// disk is always the same.
     /// </param>
     /// <param name="mayBeGone">Whether the log was set aside.</param>
+    /// <param name="stop">Receives fatal errors in place of <paramref name="fatal"/>.</param>
+    /// <param name="segmentBytes">The size of a segment; null for one that few entries fill.</param>
     public static SegmentedLog Open(
         SimulatedDisk disk,
         List<(int Code, string Message)>? fatal = null,
         bool background = false,
-        bool mayBeGone = false
+        bool mayBeGone = false,
+        Action<int, string>? stop = null,
+        int? segmentBytes = null
     )
     {
         var options = new SegmentedLogOptions
         {
-            SegmentBytes = 8192,
+            SegmentBytes = segmentBytes ?? 8192,
             MemoryBytes = 2000,
             MarkAfter = background ? TimeSpan.Zero : Timeout.InfiniteTimeSpan,
             PrepareAhead = background,
@@ -35,7 +39,7 @@ internal static class SimulatedLog
         return SegmentedLog.Open(
             Folder,
             options,
-            (code, message) => fatal?.Add((code, message)),
+            stop ?? ((code, message) => fatal?.Add((code, message))),
             disk,
             () => Interlocked.Increment(ref _salt) * 0x9E3779B97F4A7C15,
             mayBeGone

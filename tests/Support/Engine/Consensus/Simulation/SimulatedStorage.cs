@@ -15,11 +15,17 @@ internal sealed class SimulatedStorage : ICoreStorage, IAsyncDisposable
     /// <param name="disk">The disk, empty or used.</param>
     /// <param name="members">The members that the node is started with.</param>
     /// <param name="stop">Told why the node ends.</param>
-    public SimulatedStorage(SimulatedDisk disk, ConfigurationAt members, Action<int, string> stop)
+    /// <param name="segmentBytes">As for <see cref="SimulatedLog.Open"/>.</param>
+    public SimulatedStorage(
+        SimulatedDisk disk,
+        ConfigurationAt members,
+        Action<int, string> stop,
+        int? segmentBytes = null
+    )
     {
         Disk = disk;
         Votes = VoteStore.Open(SimulatedLog.Folder, stop, disk);
-        Log = SimulatedLog.Open(disk);
+        Log = SimulatedLog.Open(disk, stop: stop, segmentBytes: segmentBytes);
         disk.CreateFolder("/members");
         Configurations = ConfigurationStore.Open(disk, "/members", stop);
         Configurations.Initialize(members);
