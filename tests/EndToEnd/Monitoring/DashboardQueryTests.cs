@@ -1,4 +1,5 @@
 using RaftCluster.Tests.Deploy;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
@@ -73,10 +74,16 @@ public sealed class DashboardQueryTests : PrometheusTests
         {
             await stop.CancelAsync();
             await working;
-            _backups.Value.Delete(recursive: true);
         }
 
         TestContext.Current.TestOutputHelper?.WriteLine($"{Dashboards.Queries().Count()} queries");
+    }
+
+    private protected override async ValueTask EndClusterAsync(TestCluster cluster, bool failed)
+    {
+        // The nodes write to the archive until they stop.
+        await base.EndClusterAsync(cluster, failed);
+        _backups.Value.Delete(recursive: true);
     }
 
     /// <summary>
