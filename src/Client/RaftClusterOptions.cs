@@ -132,10 +132,7 @@ public sealed record RaftClusterOptions
     /// </summary>
     public Action<int>? OnStateVersionRaised { get; init; }
 
-    /// <summary>
-    /// Creates the logger for the category <c>RaftCluster.Client</c>. With null nothing is logged, but a typed write
-    /// that may lose data prints a warning to standard error, once for each table and type.
-    /// </summary>
+    /// <summary>Creates the logger for the category <c>RaftCluster.Client</c>; null disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
     /// <summary>Makes the meter <c>RaftCluster.Client</c>; null for one that all clients share.</summary>

@@ -20,7 +20,6 @@ internal sealed partial class ClientTelemetry
 
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly ILogger _lossLog;
     private readonly Histogram<double> _duration;
     private readonly Counter<long> _retries;
     private readonly Counter<long> _leaderChanges;
@@ -31,7 +30,6 @@ internal sealed partial class ClientTelemetry
     {
         _time = options.Time;
         _log = options.LoggerFactory?.CreateLogger(CallTrace.SourceName) ?? NullLogger.Instance;
-        _lossLog = options.LoggerFactory is null ? new StandardErrorLogger() : _log;
         var meter = options.MeterFactory?.Create(CallTrace.SourceName) ?? _shared;
         _duration = meter.CreateHistogram(
             "db.client.operation.duration",
@@ -147,14 +145,14 @@ internal sealed partial class ClientTelemetry
 
     internal void WarnOfAbsentTable(string table) => LogAbsentTable(_log, table);
 
-    internal void WarnOfErasedFields(string table, Type type) => LogErasedFields(_lossLog, table, type.Name);
+    internal void WarnOfErasedFields(string table, Type type) => LogErasedFields(_log, table, type.Name);
 
     /// <summary>Warns only once, because the client can't tell which of these patches overwrite anything.</summary>
     internal void WarnOfPatchInPlace(string table, Type type)
     {
         if (_patchedInPlace.TryAdd((table, type), true))
         {
-            LogPatchInPlace(_lossLog, table, type.Name);
+            LogPatchInPlace(_log, table, type.Name);
         }
     }
 
