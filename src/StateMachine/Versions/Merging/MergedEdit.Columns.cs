@@ -73,9 +73,8 @@ public sealed partial class MergedEdit
     /// </summary>
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
-        // A context lacks a former number that is too long for a sum, so there is no difference to add.
         var fits = SumParts.IsWithinLimits(value);
-        var replaces = fits && _unconvertedSums?.Remove(name) == true && read is not null;
+        var replaces = fits && _unconvertedSums?.Remove(name) == true && AssignsOverLongNumbers;
         var sum = SumOf(name);
         // The context has the sum as it was displayed, which is clamped if it has too many digits. So if it still
         // displays the same, take the exact total instead.

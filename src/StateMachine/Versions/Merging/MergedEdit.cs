@@ -85,6 +85,12 @@ public sealed partial class MergedEdit
     public bool AssignsSums { get; init; }
 
     /// <summary>
+    /// Whether it always assigns a sum whose former number is too long to take a difference from. A shared table's log
+    /// entries must keep their effect, and count that number as 0.
+    /// </summary>
+    public bool AssignsOverLongNumbers { get; init; }
+
+    /// <summary>
     /// Whether a sum has too many digits, from <see cref="Add"/> or from the time when its column had another rule.
     /// The caller rejects such a write.
     /// </summary>

@@ -119,7 +119,9 @@ public sealed class ReadContext
         writer.U32(_schemaHash);
         var cellBytes = (long)HashBytes * _cells.Count;
         var sumBytes = _sums.Values.Sum(static sum => (long)HashBytes + sizeof(ushort) + sum.Length);
-        var hasCells = cellBytes + sumBytes <= MaxBytes;
+
+        // A number from before its column was a sum may be too long for a put to add the difference from it.
+        var hasCells = cellBytes + sumBytes <= MaxBytes && _sums.Values.All(static sum => SumParts.IsWithinLimits(sum));
         writer.Flag(hasCells);
         if (hasCells)
         {
@@ -227,9 +229,7 @@ public sealed class ReadContext
         switch (rule.For(value))
         {
             case ColumnRule.Sum:
-                // A number from before the column was a sum may be too long. Read would reject it.
-                var sum = JsonIdentity.BytesOf(value);
-                _sums[HashOf(name, "", "")] = (SumParts.IsWithinLimits(sum) ? sum : "0"u8).ToArray();
+                _sums[HashOf(name, "", "")] = JsonIdentity.BytesOf(value).ToArray();
                 _digest ^= HashOf(name, "", JsonIdentity.Of(value));
                 break;
             case ColumnRule.Set:

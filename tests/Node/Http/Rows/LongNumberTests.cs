@@ -109,7 +109,9 @@ public sealed class LongNumberTests
         );
         Assert.Equal(409, await AddAsync(node, "1"));
         Assert.Equal(number, await ReadAsync(node));
-        await node.WriteAsync("PUT", Row, """{"n":5}""", $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}");
+        var context = $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}";
+        await node.WriteAsync("PUT", Row, """{"n":5}""", context);
+        Assert.Equal(412, (await node.SendAsync("PUT", Row, """{"n":6}""", context)).Status);
         Assert.Equal(200, await AddAsync(node, "1"));
         Assert.Equal("6", await ReadAsync(node));
 

@@ -89,7 +89,11 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         var requested = write.Request;
 
         // Forms has the merge rule of each column.
-        var edit = new MergedEdit(row, stamp, write.Table.Forms) { AssignsSums = AssignsSums };
+        var edit = new MergedEdit(row, stamp, write.Table.Forms)
+        {
+            AssignsSums = AssignsSums,
+            AssignsOverLongNumbers = true,
+        };
         if (requested.Value is { } value)
         {
             edit.Put(value, write.MergedRowContext);
