@@ -225,10 +225,10 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(TableConflict(sharingError));
         }
 
-        if (
-            PreconditionHolds(request, existing)
-            && MergeDefinition.CheckNewSums(existing?.Definition, definition, checks) is { } sumError
-        )
+        var sumError = PreconditionHolds(request, existing)
+            ? MergeDefinition.CheckNewSums(existing?.Definition, definition, rows.SizeOf(table), protects, checks)
+            : null;
+        if (sumError is not null)
         {
             return Plan.Reject(TableConflict(sumError));
         }

@@ -52,7 +52,9 @@ internal static class HiddenColumns
 
         foreach (var column in after.Columns.Where(each => before.Find(each.Name) is null))
         {
-            if (before.FindFormer(column.Name) is not null && RiskOfRestoring(before, column) is { } risk)
+            // A drop below state version 8 left no record, and a sum can lose a value, so it always gets the warning.
+            var mayReturn = column.Merge == ColumnRule.Sum || before.FindFormer(column.Name) is not null;
+            if (mayReturn && RiskOfRestoring(before, column) is { } risk)
             {
                 yield return risk;
             }
@@ -90,8 +92,8 @@ internal static class HiddenColumns
 
         if (column.Merge == ColumnRule.Sum && isShared)
         {
-            return $"if {column.Name} was not a sum before, its old values with more than 1,000 digits become 0 if "
-                + "they have not been replicated yet. To keep them, drop it again, and restore it with its former rule";
+            return $"if the table once had a column {column.Name} that was not a sum, its values with more than 1,000 "
+                + "digits become 0. To keep them, drop it again, and restore it with its former rule";
         }
 
         return column.Type.Format is not null && (isShared || table.Leaderless is not null)

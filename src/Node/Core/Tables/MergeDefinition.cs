@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -14,6 +15,8 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class MergeDefinition
 {
+    private static readonly TableSize _quickScan = new(Rows: 10_000, Bytes: 16 << 20);
+
     public static ValidationError? Read(JsonElement json, out ColumnRule rule)
     {
         rule = ColumnRule.Newest;
@@ -63,9 +66,12 @@ internal static class MergeDefinition
     /// would become 0. It adds to <paramref name="checks"/> what the existing rows must pass.
     /// </summary>
     /// <param name="before">The current definition; null for a new table.</param>
+    /// <param name="protects">Whether the node runs with --protect-columns.</param>
     public static ValidationError? CheckNewSums(
         TableDefinition? before,
         TableDefinition after,
+        TableSize size,
+        bool protects,
         List<ColumnCheck> checks
     )
     {
@@ -83,12 +89,12 @@ internal static class MergeDefinition
                 return error with { Detail = $"{error.Detail}; its default does not fit" };
             }
 
-            // A shared table's rows have numbers in a new sum only from a dropped column. A leaderless table needs no
-            // check, because it rejects the write that would convert such a number.
-            if (
-                before is { Leaderless: null }
-                && (before.Sites.IsEmpty || before.FindFormer(column.Name)?.Values.HasFlag(ValueKinds.Numbers) == true)
-            )
+            // A shared table's rows have numbers in a new sum only from a dropped column, of which there may be no
+            // record. A long scan could time out, so a large table by default gets only the warning of HiddenColumns. A
+            // leaderless table needs no check, because it rejects the write that would convert such a number.
+            var isSmall = size.Rows <= _quickScan.Rows && size.Bytes <= _quickScan.Bytes;
+            var hadNumbers = before?.FindFormer(column.Name)?.Values.HasFlag(ValueKinds.Numbers) == true;
+            if (before is { Leaderless: null } && (before.Sites.IsEmpty || isSmall || (protects && hadNumbers)))
             {
                 checks.Add(new ColumnCheck(column, column, error) { OnlyLimitsSum = true });
             }

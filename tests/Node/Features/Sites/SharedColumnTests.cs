@@ -98,12 +98,13 @@ public sealed class SharedColumnTests
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit(bool protects)
+    [InlineData(false, EntryFormats.OfEnsuredTables)]
+    [InlineData(true, EntryFormats.OfEnsuredTables)]
+    [InlineData(false, EntryFormats.OfEnsuredTables - 1)]
+    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit(bool protects, byte stateVersion)
     {
         await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
-        eu.Consensus.StateVersion = EntryFormats.OfEnsuredTables;
+        eu.Consensus.StateVersion = stateVersion;
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
         await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
         await eu.SetAsync("short", """{"n":1,"c":7}""");
@@ -115,6 +116,32 @@ public sealed class SharedColumnTests
 
         Assert.Equal((409, "table-conflict"), (rejected.Status, rejected.Code));
         Assert.Equal("""{"n":1,"c":7}""", (await eu.GetAsync($"{Table}/rows/short")).Text);
+    }
+
+    [Theory]
+    [InlineData(true, EntryFormats.OfEnsuredTables, 409)]
+    [InlineData(false, EntryFormats.OfEnsuredTables, 200)]
+    [InlineData(false, EntryFormats.OfEnsuredTables - 1, 200)]
+    public async Task Large_table_rejects_a_restored_sum_or_warns(bool protects, byte stateVersion, int status)
+    {
+        await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
+        eu.Consensus.StateVersion = stateVersion;
+        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
+        await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
+        foreach (var keys in Enumerable.Range(0, 10_000).Chunk(1000))
+        {
+            var puts = keys.Select(static key =>
+                $$$"""{"op":"put","table":"t","key":"{{{key}}}","value":{"n":1,"c":7}}"""
+            );
+            await eu.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
+        }
+
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+
+        var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{NumberAsSum}"));
+
+        Assert.Equal(status, response.Status);
+        Assert.Contains("1,000 digits", response.Text, StringComparison.Ordinal);
     }
 
     private static async Task WriteLongNumberLateAsync(TestNode eu)
