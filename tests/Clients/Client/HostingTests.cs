@@ -188,9 +188,14 @@ public sealed class HostingTests
     {
         var services = new ServiceCollection();
         _ = services.AddLogging();
-        _ = services.AddSingleton<TimeProvider>(new VirtualTime());
-        _ = services.AddRaftCluster(settings => settings.Endpoints.Add(url));
-        _ = services.AddHealthChecks().AddRaftCluster();
+        _ = services.AddRaftCluster(settings =>
+        {
+            settings.Endpoints.Add(url);
+            settings.Time = new VirtualTime();
+        });
+
+        // A check's reads share the jumping clock, so a few pauses of one would use up a short timeout of the other.
+        _ = services.AddHealthChecks().AddRaftCluster(timeout: TimeSpan.FromMinutes(1));
         return services.BuildServiceProvider();
     }
 }
