@@ -23,6 +23,7 @@ internal sealed partial class ClientTelemetry
     private readonly Histogram<double> _duration;
     private readonly Counter<long> _retries;
     private readonly Counter<long> _leaderChanges;
+    private readonly Counter<long> _lossyWrites;
     private readonly ConcurrentDictionary<(string Table, Type Type), bool> _patchedInPlace = new();
     private KnownLeader? _knownLeader;
 
@@ -43,6 +44,11 @@ internal sealed partial class ClientTelemetry
             "raftcluster.client.leader_changes",
             "{change}",
             "How often responses reported a change of leader."
+        );
+        _lossyWrites = meter.CreateCounter<long>(
+            "raftcluster.client.lossy_writes",
+            "{write}",
+            "Attempts of typed writes that erase unknown fields, or may overwrite other clients' changes."
         );
     }
 
@@ -145,16 +151,23 @@ internal sealed partial class ClientTelemetry
 
     internal void WarnOfAbsentTable(string table) => LogAbsentTable(_log, table);
 
-    internal void WarnOfErasedFields(string table, Type type) => LogErasedFields(_log, table, type.Name);
+    internal void WarnOfErasedFields(string table, Type type)
+    {
+        CountLossyWrite(table);
+        LogErasedFields(_log, table, type.Name);
+    }
 
     /// <summary>Warns only once, because the client can't tell which of these patches overwrite anything.</summary>
     internal void WarnOfPatchInPlace(string table, Type type)
     {
+        CountLossyWrite(table);
         if (_patchedInPlace.TryAdd((table, type), true))
         {
             LogPatchInPlace(_log, table, type.Name);
         }
     }
+
+    private void CountLossyWrite(string table) => _lossyWrites.Add(1, new TagList { { "db.collection.name", table } });
 
     private static string NameOf(Call call) => call.Name.Length > 0 ? call.Name : "cluster";
 
