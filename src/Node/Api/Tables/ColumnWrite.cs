@@ -54,6 +54,16 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
             _ when Erases && !isNew => "the column exists, so nothing was erased. To erase it, drop it first",
             _ => null,
         };
+        if (
+            isNew
+            && At(revision)?.Definition.Find(name) is { } added
+            && HiddenColumns.RiskOfAdding(before!, added, "this column") is { } risk
+        )
+        {
+            OperatorWarnings.Defined(request.Node.Log, TableName, $"{name}: {risk}");
+            warning = warning is null ? risk : $"{warning}. Also, {risk}";
+        }
+
         return At(revision) is { } changed
             ? new Result.ColumnChanged(revision, changed, isNew, warning)
             : new Result.Rejected(TableChecks.Absent(TableName));

@@ -52,9 +52,7 @@ internal static class HiddenColumns
 
         foreach (var column in after.Columns.Where(each => before.Find(each.Name) is null))
         {
-            // A drop below state version 8 left no record, and a sum can lose a value, so it always gets the warning.
-            var mayReturn = column.Merge == ColumnRule.Sum || before.FindFormer(column.Name) is not null;
-            if (mayReturn && RiskOfRestoring(before, column) is { } risk)
+            if (RiskOfAdding(before, column, column.Name) is { } risk)
             {
                 yield return risk;
             }
@@ -77,8 +75,15 @@ internal static class HiddenColumns
         ];
 
     /// <summary>How rows may differ from before a column's drop, in ways that no check here can rule out.</summary>
-    private static string? RiskOfRestoring(TableDefinition table, Column column)
+    /// <param name="name">What the warning calls the column.</param>
+    public static string? RiskOfAdding(TableDefinition table, Column column, string name)
     {
+        // A drop below state version 8 left no record, and a sum can lose a value, so it always gets the warning.
+        if (column.Merge != ColumnRule.Sum && table.FindFormer(column.Name) is null)
+        {
+            return null;
+        }
+
         var isShared = !table.Sites.IsEmpty;
         if (
             isShared
@@ -86,18 +91,19 @@ internal static class HiddenColumns
             && column is { Nullable: true, ValueInOlderRows: not null }
         )
         {
-            return $"rows that were created by 'add' now show the default of {column.Name}, even if they showed null "
+            return $"rows that were created by 'add' now show the default of {name}, even if they showed null "
                 + "before it was dropped. To keep null, drop the column again, and restore it without a default";
         }
 
         if (column.Merge == ColumnRule.Sum && isShared)
         {
-            return $"if the table once had a column {column.Name} that was not a sum, its values with more than 1,000 "
-                + "digits become 0. To keep them, drop it again, and restore it with its former rule";
+            return $"if {name} existed before and was not a sum, an old value with more than 1,000 digits is lost when "
+                + "its row is next written. To keep such values, drop the column before that, and restore it with its "
+                + "former rule and a default";
         }
 
         return column.Type.Format is not null && (isShared || table.Leaderless is not null)
-            ? $"old values of {column.Name} that have not been replicated yet stay hidden unless they have the "
+            ? $"old values of {name} that have not been replicated yet stay hidden unless they have the "
                 + "column's format. To show them, drop the column again, and restore it with its former type"
             : null;
     }

@@ -67,9 +67,9 @@ public sealed class SharedColumnTests
     }
 
     [Theory]
-    [InlineData(Defaulted, Defaulted, "now show the default of c")]
+    [InlineData(Defaulted, Defaulted, "now show the default of")]
     [InlineData(Text, Time, "have not been replicated yet")]
-    [InlineData(Number, NumberAsSum, "with more than 1,000 digits become 0")]
+    [InlineData(Number, NumberAsSum, "with more than 1,000 digits is lost")]
     public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)
     {
         await using var eu = await StartAsync("eu");
@@ -78,8 +78,11 @@ public sealed class SharedColumnTests
         await eu.WriteAsync("PUT", Table, Shared(Sum));
 
         var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{restored}"));
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        var addedAlone = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", restored);
 
         Assert.Contains(warning, response.Text, StringComparison.Ordinal);
+        Assert.Contains(warning, addedAlone["Warning"], StringComparison.Ordinal);
     }
 
     [Fact]
