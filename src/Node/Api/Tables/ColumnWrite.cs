@@ -40,8 +40,11 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
         using var rows = request.ReadRows();
         var before = At(revision - 1)?.Definition;
         var isNew = body is not null && before?.IndexOf(name) < 0;
+        var canErase = before is null or { Leaderless: null, Sites.IsEmpty: true };
         var warning = body switch
         {
+            null when !canErase => "the dropped column's values stay hidden in the rows. To show them, PUT a whole "
+                + "definition in which it is nullable or has a default",
             null => "the dropped column's values stay hidden in the rows, and are erased if this column alone is added "
                 + "again",
             _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
@@ -49,8 +52,8 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
                     && !(Erases && isNew)
                     && At(revision)?.Definition.Find(name) is { } column
                     && FormerColumn.Returns(before, column) =>
-                "a definition had only omitted this column, so the rows show their values again. "
-                    + "To erase them, drop the column and add it again",
+                "a definition had only omitted this column, so the rows show their values again"
+                    + (canErase ? ". To erase them, drop the column and add it again" : ""),
             _ when Erases && !isNew => "the column exists, so nothing was erased. To erase it, drop it first",
             _ => null,
         };

@@ -14,6 +14,7 @@ internal static class HiddenColumns
 {
     private const int MaximumRowsRead = 1000;
     private const int MaximumBytesRead = 1 << 20;
+    private const string Restore = "drop the column, and PUT a whole definition that has it";
 
     /// <summary>The warnings for a change of a table's definition.</summary>
     public static IEnumerable<string> WarningsOf(
@@ -92,19 +93,18 @@ internal static class HiddenColumns
         )
         {
             return $"rows that were created by 'add' now show the default of {name}, even if they showed null "
-                + "before it was dropped. To keep null, drop the column again, and restore it without a default";
+                + $"before it was dropped. To keep null, {Restore} without a default";
         }
 
         if (column.Merge == ColumnRule.Sum && isShared)
         {
             return $"if {name} existed before and was not a sum, an old value with more than 1,000 digits is lost when "
-                + "its row is next written. To keep such values, drop the column before that, and restore it with its "
-                + "former rule and a default";
+                + $"its row is next written. To keep the remaining ones, {Restore} with its former rule and a default";
         }
 
         return column.Type.Format is not null && (isShared || table.Leaderless is not null)
             ? $"old values of {name} that have not been replicated yet stay hidden unless they have the "
-                + "column's format. To show them, drop the column again, and restore it with its former type"
+                + $"column's format. To show them, {Restore} with its former type"
             : null;
     }
 
