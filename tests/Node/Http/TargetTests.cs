@@ -126,9 +126,11 @@ public sealed class TargetTests
         var tooLong = await SendAsync(node, $"GET /v1/kv/{new string('k', 20_000)} HTTP/1.1\r\nHost: x\r\n\r\n");
         Assert.StartsWith("HTTP/1.1 414 ", tooLong);
         Assert.Contains("\"outcome\":\"not-applied\"", tooLong, StringComparison.Ordinal);
+
+        // Just over the limit: unread bytes would reset the connection, and Windows then discards the response.
         Assert.StartsWith(
             "HTTP/1.1 431 ",
-            await SendAsync(node, $"GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nX: {new string('x', 40_000)}\r\n\r\n")
+            await SendAsync(node, $"GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nX: {new string('x', 32 * 1024)}\r\n\r\n")
         );
     }
 

@@ -88,11 +88,11 @@ internal sealed class RealEtcd : IAsyncDisposable
     }
 
     /// <summary>Skips the test where a version is not installed.</summary>
-    public static void Need(string programs) =>
-        Assert.SkipUnless(
-            File.Exists(Path.Combine(programs, "etcd")) && File.Exists(Path.Combine(programs, "etcdctl")),
-            $"needs etcd and etcdctl in {programs}"
-        );
+    public static void Need(string programs)
+    {
+        Needs.UnixFile(Path.Combine(programs, "etcd"));
+        Needs.UnixFile(Path.Combine(programs, "etcdctl"));
+    }
 
     /// <summary>Runs one of its tools to the end, which must be a good one.</summary>
     /// <returns>What it printed.</returns>
