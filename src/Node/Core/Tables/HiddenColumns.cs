@@ -103,8 +103,8 @@ internal static class HiddenColumns
         }
 
         return column.Type.Format is not null && (isShared || table.Leaderless is not null)
-            ? $"old values of {name} that have not been replicated yet stay hidden unless they have the "
-                + $"column's format. To show them, {Restore} with its former type"
+            ? $"old values of {name} that have not been replicated yet may stay hidden. To show them, "
+                + $"{Restore} with its former type, and nullable or with a default"
             : null;
     }
 
