@@ -175,10 +175,10 @@ public sealed class ForwardTests
     [Fact]
     public async Task A_leader_that_takes_no_connections_has_certainly_done_nothing()
     {
-        var (leader, follower) = await TestNode.PairAsync();
-        await using var first = leader;
-        await using var second = follower;
-        await leader.StopAsync();
+        // It has never listened, because a write on a connection that it has just closed has an unknown outcome.
+        var members = TestNode.Members(2);
+        await using var follower = await TestNode.StartAsync(members[0], members);
+        follower.Consensus.Leadership = new LeadershipInfo(Role.Follower, members[1], 1);
 
         var answer = await follower.PutAsync("a", "v", "Raft-Wait: 2s");
 
