@@ -80,8 +80,9 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
         await using var cluster = new CoreCluster(voters, voters, FailoverMode.Automatic, random)
         {
             ElectionTimeout = Timeout * 5,
-            // Each new segment takes several fsyncs. With tiny ones, a slow disk needs a minute for one batch.
-            SegmentBytes = 1 << 20,
+            // Each new segment takes several fsyncs. A slow disk then counts as stalled, and its node resigns even if
+            // it would never have handed over.
+            SegmentBytes = 16 << 20,
         };
         // These links reorder a stream, and a voter that keeps rejecting appends is never fit to take over.
         (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
