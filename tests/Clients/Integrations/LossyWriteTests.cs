@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using RaftCluster.Client;
-using RaftCluster.Tests.Client;
 
 namespace RaftCluster.Tests.Integrations;
 
