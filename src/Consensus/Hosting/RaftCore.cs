@@ -20,6 +20,7 @@ namespace RaftCluster.Node.Consensus.Hosting;
 internal sealed partial class RaftCore : IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
+    private readonly ILogger _logger;
     private readonly ICoreStorage _storage;
     private readonly FeederReadIndex _feederIndex;
 
@@ -58,7 +59,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var log = storage.Log;
         var votes = storage.Votes;
         var configurations = storage.Configurations;
-        var logger = loggers.CreateLogger("RaftCluster.Consensus");
+        var logger = _logger = loggers.CreateLogger("RaftCluster.Consensus");
         var timeout = options.ElectionTimeout;
 
         // The library's Raft on our log.
@@ -383,6 +384,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var voters = _storage.Configurations.Newest(_storage.Log).Configuration.Voters.ToArray();
         if (Rebuild.IsComplete && voters is [var alone] && alone.Id == _options.Self.Id)
         {
+            if (_storage.Log.LastIndex == 0)
+            {
+                BootstrapWarnings.Alone(_logger);
+            }
+
             Persistent.LeadAlone();
         }
 

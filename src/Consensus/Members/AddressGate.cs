@@ -8,6 +8,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// Enforces <see cref="ConsensusOptions.StrictAddresses"/>: a caller with an unknown name or address is served only if
 /// a member at its known address confirms it, or the operator's options do. So no original is the first to follow a
 /// clone, and a timeout means a rejection. Outgoing connections go only to known addresses, and need no such check.
+/// Without the option, such a caller is served with a warning.
 /// </summary>
 /// <remarks>
 /// The caller's own log can't prove a move or an addition: isolated clones can commit exactly the same entries.
@@ -29,7 +30,7 @@ internal sealed partial class AddressGate(
     private static readonly TimeSpan _joinInterval = TimeSpan.FromSeconds(1);
 
     // The check outlives a caller that gives up, so that its next attempt finds the result.
-    private readonly ConcurrentDictionary<(ProcessStamp Caller, long Index, bool MayBeReplica), long> _confirmedAt = [];
+    private readonly ConcurrentDictionary<(ProcessStamp Caller, long Index, bool MayBeReplica), long> _acceptedAt = [];
     private readonly long _startedAt = time.GetTimestamp();
     private readonly Lock _gate = new();
     private volatile Rejections? _rejections;
@@ -69,15 +70,15 @@ internal sealed partial class AddressGate(
         PeerChannel channel
     )
     {
-        if (!options.StrictAddresses || caller == ProcessStamp.Unknown)
+        if (caller == ProcessStamp.Unknown)
         {
             return null;
         }
 
         var (known, own) = (members.Current.Find(name), forks.Own);
-        foreach (var outdated in _confirmedAt.Where(entry => entry.Value < own.Index))
+        foreach (var outdated in _acceptedAt.Where(entry => entry.Value < own.Index))
         {
-            _confirmedAt.TryRemove(outdated);
+            _acceptedAt.TryRemove(outdated);
         }
 
         // The clone of a member whose addition this node has missed must not pass for a read replica. Those never lead
@@ -89,14 +90,25 @@ internal sealed partial class AddressGate(
             || (isFeeding && members.Current.Find(options.Self.Id) is not { IsReplica: true });
         var mayBeReplica = known?.IsReplica ?? !actsAsMember;
         var key = (caller, claim.Index, mayBeReplica);
-        if ((known is not null && caller.Advertises(known.Member)) || Confirms(own) || _confirmedAt.ContainsKey(key))
+        if ((known is not null && caller.Advertises(known.Member)) || Confirms(own) || _acceptedAt.ContainsKey(key))
         {
+            return null;
+        }
+
+        if (!options.StrictAddresses)
+        {
+            // Asking the members would delay the caller, and they may have followed the same clone.
+            if (!mayBeReplica && _acceptedAt.TryAdd(key, own.Index))
+            {
+                LogUnconfirmed(logger, name);
+            }
+
             return null;
         }
 
         if (await IsConfirmedAsync())
         {
-            _confirmedAt[key] = own.Index;
+            _acceptedAt[key] = own.Index;
             return null;
         }
 
@@ -190,6 +202,15 @@ internal sealed partial class AddressGate(
 
     [LoggerMessage(1342, LogLevel.Warning, "{Reason}")]
     private static partial void LogRejection(ILogger logger, string reason);
+
+    [LoggerMessage(
+        1343,
+        LogLevel.Warning,
+        "accepting {Caller} at an address that this node does not know. That is expected if you added or moved it. "
+            + "Otherwise it may be a clone, which can overwrite this node's newer writes: stop it. "
+            + "--strict-addresses prevents this (docs/operate/members.md)"
+    )]
+    private static partial void LogUnconfirmed(ILogger logger, string caller);
 
     /// <summary>A series of rejections under one configuration of this node, and its latest caller.</summary>
     private sealed record Rejections(string Caller, long OwnIndex, long FirstAt, long LastAt, bool IsLasting);

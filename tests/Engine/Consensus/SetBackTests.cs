@@ -131,6 +131,37 @@ public sealed class SetBackTests
     }
 
     [Theory]
+    [InlineData(3, 2, "without a response from n3.")]
+    [InlineData(1, 1, "with this node as its only voter")]
+    public async Task Bootstrap_warns_if_it_may_replace_a_cluster(int voters, int running, string warning)
+    {
+        await using var cluster = TestCluster.Make(voters);
+        var log = new LogLines();
+        cluster.Logging = log.Factory;
+
+        Assert.Contains(await RunAsync(), line => line.Contains(warning, StringComparison.Ordinal));
+        Assert.DoesNotContain(await RunAsync(), line => line.Contains("bootstrapping", StringComparison.Ordinal));
+
+        async Task<List<string>> RunAsync()
+        {
+            log.Clear();
+            foreach (var member in cluster.Members.Take(running))
+            {
+                await cluster.StartAsync(member.Id);
+            }
+
+            await cluster.LeaderAsync(Token);
+            await Eventually.HoldsAsync("all may vote", () => cluster.Nodes.All(node => node.Core.Rebuild.IsComplete));
+            foreach (var id in cluster.Running)
+            {
+                await cluster.StopAsync(id);
+            }
+
+            return log.Lines;
+        }
+    }
+
+    [Theory]
     [InlineData(2815, 23, 2800, false)]
     [InlineData(2815, 27, 3174, false)]
     [InlineData(3174, 27, 3174, true)]

@@ -148,6 +148,22 @@ public sealed class ForkTests
         Assert.Equal(ForkVerdict.None, await detector.JudgeAsync(claim).AsTask().WaitAsync(Cancellation));
     }
 
+    [Fact, Long]
+    public async Task Original_warns_before_it_follows_a_copy()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        await using var fork = TestCluster.Make(0);
+        await ForkAsync(cluster, fork, isRemoved: false);
+        var log = new LogLines();
+        cluster.Logging = log.Factory;
+
+        await cluster.StartAsync("n2");
+        await fork.StartAsync("n1");
+        await Eventually.HoldsAsync("n2 follows", () => cluster["n2"].Core.Callers.Find("n1") == fork.Members[0]);
+
+        Assert.Contains(log.Lines, line => line.StartsWith("accepting n1 at an address", StringComparison.Ordinal));
+    }
+
     [Theory, Long]
     [InlineData(true, false)]
     [InlineData(false, true)]

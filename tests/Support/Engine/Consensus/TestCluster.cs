@@ -40,6 +40,9 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>The clock of nodes that are started from now on.</summary>
     public TimeProvider Time { get; set; } = TestClock.Current;
 
+    /// <summary>The log of nodes that are started from now on.</summary>
+    public ILoggerFactory Logging { get; set; } = NullLoggerFactory.Instance;
+
     /// <summary>Where a node listens that is started from now on.</summary>
     public Func<Member, EndPoint> ListenAt { get; set; } = member => member.Peer.ToEndPoint();
 
@@ -127,7 +130,7 @@ internal sealed class TestCluster : IAsyncDisposable
         var node = ConsensusNode.Open(
             options,
             storage,
-            NullLoggerFactory.Instance,
+            Logging,
             Time,
             stop: (code, why) => stopped.TrySetResult((code, why))
         );
