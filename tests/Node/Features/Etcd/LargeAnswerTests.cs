@@ -104,21 +104,26 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         Assert.Equal(0, room.Used);
     }
 
-    [Fact]
-    public async Task A_write_whose_answer_gets_no_memory_is_not_done()
+    // One call at a time: a second would get its turn when the first gives up, and time out during that run.
+    [Theory]
+    [InlineData("read")]
+    [InlineData("put")]
+    [InlineData("delete")]
+    public async Task A_write_whose_answer_gets_no_memory_is_not_done(string kind)
     {
         using var others = Pool.Leave(4 * MiB);
 
-        // The calls wait for memory until this deadline. A loaded machine needs seconds to get that far.
+        // The call waits for memory until this deadline. A loaded machine needs seconds to get that far.
         var client = new EtcdClient(_node, ("grpc-timeout", "8S"));
 
-        var statuses = await Task.WhenAll(
-            client.FailAsync("KV/Txn", Txn(Range("a", "b"))),
-            client.FailAsync("KV/Txn", Txn(Range("a", "b"), Put("c"))),
-            client.FailAsync("KV/DeleteRange", Delete("a", "b", before: true))
-        );
+        var status = kind switch
+        {
+            "read" => await client.FailAsync("KV/Txn", Txn(Range("a", "b"))),
+            "put" => await client.FailAsync("KV/Txn", Txn(Range("a", "b"), Put("c"))),
+            _ => await client.FailAsync("KV/DeleteRange", Delete("a", "b", before: true)),
+        };
 
-        Assert.All(statuses, static status => Assert.Equal(EtcdStatus.TooManyRequests, status));
+        Assert.Equal(EtcdStatus.TooManyRequests, status);
         Assert.Equal(6, _node.Store.Applied.Revision);
     }
 
