@@ -63,7 +63,11 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
             && HiddenColumns.RiskOfAdding(before!, added, "this column") is { } risk
         )
         {
-            OperatorWarnings.Defined(request.Node.Log, TableName, $"{name}: {risk}");
+            if (!request.IsReplayed)
+            {
+                OperatorWarnings.Defined(request.Node.Log, TableName, $"{name}: {risk}");
+            }
+
             warning = warning is null ? risk : $"{warning}. Also, {risk}";
         }
 

@@ -83,6 +83,13 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                 : null;
         }
 
+        // This only reads, and holds no writes, so it need not wait for the checks of other tables.
+        var isShared = !table.Definition.Sites.IsEmpty;
+        if (isShared && checks.All(static check => check.OnlyLimitsSum))
+        {
+            return await PassAsync(patches: false, deadline);
+        }
+
         _isAdmitted = await request.Node.Definitions.RowChecks.EnterAsync(table.Name, cost: 1, deadline.Token);
         if (!_isAdmitted || !IsCurrent())
         {
@@ -98,7 +105,6 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         // Nothing needs a patch, and the checks only look for leftover values of dropped columns. A concurrent write
         // can't add such a value, so no further pass is needed. A table that is shared with other clusters (sites) has
         // only such checks.
-        var isShared = !table.Definition.Sites.IsEmpty;
         if (_patched is null && (isShared || checks.All(static check => check.Error is null)))
         {
             return null;

@@ -67,9 +67,9 @@ public sealed class SharedColumnTests
     }
 
     [Theory]
-    [InlineData(Defaulted, Defaulted, "now show the default of")]
-    [InlineData(Text, Time, "have not been replicated yet")]
-    [InlineData(Number, NumberAsSum, "with more than 1,000 digits is lost")]
+    [InlineData(Defaulted, Defaulted, "now show the default of c,")]
+    [InlineData(Text, Time, "old values of c that have not been replicated yet")]
+    [InlineData(Number, NumberAsSum, "if c existed before and was not a sum, an old value with more than 1,000 digits")]
     public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)
     {
         await using var eu = await StartAsync("eu");
@@ -79,10 +79,29 @@ public sealed class SharedColumnTests
 
         var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{restored}"));
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
-        var addedAlone = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", restored);
+        eu.Logged.Clear();
+        var addedAlone = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", restored, "Idempotency-Key: a");
+        var replayed = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", restored, "Idempotency-Key: a");
 
         Assert.Contains(warning, response.Text, StringComparison.Ordinal);
-        Assert.Contains(warning, addedAlone["Warning"], StringComparison.Ordinal);
+        var unnamed = warning.Replace("f c", "f this column", StringComparison.Ordinal);
+        Assert.Contains(unnamed, addedAlone["Warning"], StringComparison.Ordinal);
+        Assert.Contains(unnamed, replayed["Warning"], StringComparison.Ordinal);
+        Assert.Single(eu.Logged.Lines, line => line.Contains(unnamed, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task New_sum_does_not_wait_for_the_row_check_of_another_table()
+    {
+        await using var eu = await StartAsync("eu");
+        await eu.WriteAsync("PUT", Table, Shared(Sum));
+        await eu.SetAsync("k", """{"n":1}""");
+        var checks = eu.Services.Definitions.RowChecks;
+        Assert.True(await checks.EnterAsync("other", cost: 1, TestContext.Current.CancellationToken));
+
+        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{NumberAsSum}"));
+
+        Assert.Equal("""{"n":1,"c":0}""", (await eu.GetAsync($"{Table}/rows/k")).Text);
     }
 
     [Fact]
