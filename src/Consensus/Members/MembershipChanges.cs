@@ -146,8 +146,22 @@ internal sealed partial class MembershipChanges(
                 return await FinishWithoutProposalAsync(change, unsafeChange, cancellation);
             }
 
+            // This precedes the proposal, because a leader that crashes can't warn afterwards.
+            var risk = verdict.Warning is null
+                ? null
+                : $"if {change.Id} is removed, the writes to leaderless tables that only it has are lost";
+            if (risk is not null)
+            {
+                Log.Warned(logger, risk);
+            }
+
             // 3. Check the rules again, propose the new configuration, and wait for its commit.
             var response = await CommitAsync(term, preparedUnder, change, cancellation);
+            if (risk is not null && response is MembershipResponse.Unknown unknown)
+            {
+                return new MembershipResponse.Unknown($"{unknown.Why}; {risk}");
+            }
+
             var before = preparedUnder.Configuration.StateVersion;
             var isFirstVersion = change is MemberChange.Raise { StateVersion: ClusterConfiguration.Undecided };
             if (response is MembershipResponse.Done { Changed: true } && next.StateVersion > before && !isFirstVersion)

@@ -500,6 +500,7 @@ public sealed class UndoCommandTests
         await node.DefineAsync(All);
         Assert.Equal(stateVersion == 9, rows == await RowsAsync(node));
         Assert.Equal(stateVersion < 9, prompt.Out.Contains("replacing 3 rows erases", StringComparison.Ordinal));
+        Assert.Equal(stateVersion < 9, prompt.Error.Contains("replacing rows erases", StringComparison.Ordinal));
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0000"))["Raft-Lease"]);
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0001"))["Raft-Lease"]);
     }

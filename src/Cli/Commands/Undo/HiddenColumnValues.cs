@@ -25,7 +25,8 @@ internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, boo
     }
 
     /// <summary>Turns the replacement of a row into a patch of all its columns, or else reports it.</summary>
-    internal UndoStep Keep(UndoStep step)
+    /// <remarks>A preview has no <paramref name="warnings"/>.</remarks>
+    internal UndoStep Keep(UndoStep step, TextWriter? warnings)
     {
         if (!mayExist || step is not { Present: not null, Patched: null, Target: { } target })
         {
@@ -44,7 +45,12 @@ internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, boo
             return step with { SetSteps = steps };
         }
 
-        report.Replaced++;
+        // This precedes the write, because an interrupted command prints no report.
+        if (report.Replaced++ == 0)
+        {
+            warnings?.WriteLine("raftctl: warning: replacing rows erases any values of dropped or omitted columns.");
+        }
+
         return step;
     }
 

@@ -90,7 +90,8 @@ internal sealed class UndoRun(
             KeepsWritten = KeepsWritten,
         };
         var hidden = await HiddenColumnValues.OpenAsync(now, report, context.Cancellation);
-        var steps = Steps(before, after, now, rules, report).Select(hidden.Keep);
+        var warnings = writes ? context.Terminal.Error : null;
+        var steps = Steps(before, after, now, rules, report).Select(step => hidden.Keep(step, warnings));
         var writer = new UndoWriter(
             context,
             now,

@@ -148,6 +148,25 @@ public sealed class ReplicaGateTests
         Assert.Contains(note, rejection.Detail, StringComparison.Ordinal);
     }
 
+    [Fact, Long]
+    public async Task Removal_of_a_dead_member_warns_before_and_after_its_commit()
+    {
+        var (log, cancellation) = (new LogLines(), TestContext.Current.CancellationToken);
+        await using var cluster = TestCluster.Make(3);
+        cluster.Logging = log.Factory;
+        foreach (var id in (string[])["n1", "n2"])
+        {
+            await cluster.StartAsync(id);
+            cluster[id].ReplicaNodes.ReplicaHandler = _rows;
+        }
+
+        await cluster.ChangeAsync(new MemberChange.Remove("n3"), cancellation);
+
+        var losses = log.Lines.FindAll(line => line.EndsWith("are lost", StringComparison.Ordinal));
+        Assert.StartsWith("if n3 is removed", losses[0], StringComparison.Ordinal);
+        Assert.StartsWith("n3 did not respond, and was removed", losses[^1], StringComparison.Ordinal);
+    }
+
     /// <summary>Asks with no time to wait, as the view never changes.</summary>
     private async Task<MembershipResponse.Rejected?> AskAsync(
         MemberChange change,

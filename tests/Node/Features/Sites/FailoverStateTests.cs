@@ -52,6 +52,7 @@ public sealed class FailoverStateTests
 
         await RunAsync(us, isForced ? $"{FailOver} --force" : FailOver);
 
+        await us.Logged.WhenLoggedAsync("taken over from eu. Any leases");
         var second = await LockAsync(us, "pay");
         Assert.Equal(
             (412, 412, 200),

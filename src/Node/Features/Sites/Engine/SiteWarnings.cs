@@ -118,13 +118,27 @@ internal sealed partial class SiteWarnings(
     public void LogNew()
     {
         using var rows = local.Store.Read();
-        var found = FindAll(rows);
+        List<SiteWarning> found = [.. FindAll(rows), .. OfTakeovers(rows)];
         foreach (var warning in found.Where(one => !_logged.Contains((one.Kind, one.Site))))
         {
             LogWarning(log, warning.Text);
         }
 
         _logged = [.. found.Select(static one => (one.Kind, one.Site))];
+    }
+
+    // A standby's lease can expire before its rows are seen here, so each takeover is logged with this risk.
+    private static IEnumerable<SiteWarning> OfTakeovers(IRowReader rows)
+    {
+        var (self, others) = SiteRow.ReadAll(rows);
+        return others
+            .Where(site => self is not null && KnownFailovers.Read(rows).HasTakenOver(self.Name, site.Name))
+            .Select(static site => new SiteWarning(
+                "takeover",
+                site.Name,
+                $"this site has taken over from {site.Name}. Any leases that clients have created there still expire, "
+                    + "which deletes their shared rows at all sites. Write such rows again with a lease of this site"
+            ));
     }
 
     /// <summary>The warnings about a site's version and clock.</summary>
